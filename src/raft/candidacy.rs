@@ -8,7 +8,7 @@
 use std::sync::{Mutex, PoisonError};
 use std::time::Duration;
 
-use tokio::sync::watch;
+use tokio::sync::{Notify, watch};
 use tokio::time::Instant;
 
 use super::config::Timing;
@@ -20,6 +20,7 @@ pub(super) struct Candidacy {
     heard: Mutex<Heard>,
     /// What is shorter is no silence: heartbeats may be late.
     silence_min: Duration,
+    heard_again: Notify,
     candidate: watch::Sender<bool>,
 }
 
@@ -40,6 +41,7 @@ impl Candidacy {
             caretaker_after: timing.caretaker_after(),
             heard: Mutex::new(Heard { at: now, silence: None }),
             silence_min: timing.heartbeat * 2,
+            heard_again: Notify::new(),
             candidate: watch::Sender::new(false),
         }
     }
@@ -58,8 +60,14 @@ impl Candidacy {
         let silence = now.saturating_duration_since(heard.at);
         if silence >= self.silence_min {
             heard.silence = Some((silence, now));
+            self.heard_again.notify_one();
         }
         heard.at = now;
+    }
+
+    /// Returns when a silence has ended since the last call. For one caller.
+    pub(super) async fn heard_again(&self) {
+        self.heard_again.notified().await;
     }
 
     /// How long this node, which has just started, goes on leaving elections to others.

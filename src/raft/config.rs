@@ -104,6 +104,8 @@ impl Options {
             // Else a leader that reaches one node, but no quorum, would keep that node from
             // voting for one that does.
             quorum_loss_probe_interval: Some(election_max.saturating_mul(4)),
+            // Entries come in groups already: followers need not wait for more.
+            broadcast_submitted_on_append: Some(true),
             max_payload_entries: 1024,
             snapshot_policy: SnapshotPolicy::Never,
             max_in_snapshot_log_to_keep: self.log_entries_kept,

@@ -3,6 +3,7 @@
 //! **Invariant:** what passes here is ciphertext. Entries are opaque but for what `apply` needs,
 //! and no type that names plaintext is imported, so that a sealed node replicates like any other.
 
+mod callers;
 mod candidacy;
 mod config;
 mod departure;
@@ -13,6 +14,7 @@ mod members;
 mod memory_log;
 mod memory_state;
 mod network;
+mod pace;
 mod peers;
 mod proposals;
 mod read_index;
@@ -98,6 +100,8 @@ pub struct RaftLog {
     read_index: Arc<ReadIndex>,
     /// The last leadership in which a quorum has confirmed it: all of earlier ones was applied here by then.
     arrived: Mutex<Option<Leadership>>,
+    /// The last term whose leader's process this node has seen end; 0: none.
+    ended_term: AtomicU64,
     proposals: Arc<Proposals>,
     /// Raft shares no thread with requests: a slow one must not look like a dead leader.
     runtime: OwnRuntime,
@@ -194,6 +198,7 @@ impl RaftLog {
             applied,
             read_index,
             arrived: Mutex::default(),
+            ended_term: AtomicU64::new(0),
             proposals,
             raft,
             runtime,

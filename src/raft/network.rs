@@ -1,23 +1,23 @@
 //! Raft's messages on their way out.
 
-use std::collections::VecDeque;
-use std::pin::Pin;
-use std::sync::{Arc, Mutex, PoisonError};
+mod appends;
+
+use std::sync::Arc;
 use std::time::Duration;
 
-use futures_util::{FutureExt as _, Stream, StreamExt as _};
+use futures_util::{FutureExt as _, Stream};
 use metrics::{Counter, Histogram, counter, histogram};
-use openraft::base::{BoxFuture, BoxStream};
+use openraft::base::BoxFuture;
 use openraft::errors::{RPCError, ReplicationClosed, StreamingError, Unreachable};
 use openraft::network::{
     Backoff, RPCOption, RaftNetworkFactory, RaftNetworkV2, stream_append_sequential,
 };
 use openraft::raft::{
-    AppendEntriesRequest, AppendEntriesResponse, SnapshotResponse, StreamAppendError,
-    StreamAppendResult, TransferLeaderError, TransferLeaderRequest, TransferLeaderResponse,
-    VoteRequest, VoteResponse,
+    AppendEntriesRequest, AppendEntriesResponse, SnapshotResponse, TransferLeaderError,
+    TransferLeaderRequest, TransferLeaderResponse, VoteRequest, VoteResponse,
 };
-use tokio::sync::{mpsc, oneshot};
+use tokio::sync::mpsc;
+use tokio::time::Instant;
 use tonic::Streaming;
 use tonic::transport::Channel;
 
@@ -173,108 +173,6 @@ impl Connection {
             committed: request.leader_commit.as_ref().map(encode_log_id),
         }
     }
-
-    /// Sends while earlier messages are still under way.
-    async fn pipeline<'s>(
-        &mut self,
-        input: impl Stream<Item = AppendEntriesRequest<TypeConfig>> + Send + Unpin + 'static,
-    ) -> Result<AppendResponses<'s>, RPCError<TypeConfig>> {
-        // openraft backs off as it makes the first request. A call that fails before it wants one
-        // (a refused connection) would be made again at once, without end.
-        let mut input = input.peekable();
-        if Pin::new(&mut input).peek().await.is_none() {
-            return Ok(Box::pin(futures_util::stream::empty()));
-        }
-        // HTTP/2 keeps what is still to be sent though nobody waits for answers any more. openraft waits for it
-        // to be let go, before it sends anything else to this node.
-        let (alive, ended) = oneshot::channel::<()>();
-        let sent = Arc::new(Mutex::new(VecDeque::new()));
-        let (header, sending) = (self.header, sent.clone());
-        let measured = self.measured.clone();
-        let requests = input.map(move |request| {
-            measured.entries.increment(request.entries.len() as u64);
-            let last = request.entries.last().map(|entry| entry.log_id);
-            let range = Range {
-                previous: request.prev_log_id,
-                last: last.or(request.prev_log_id),
-                timed: Timed::begin(measured.append.clone()),
-            };
-            sending.lock().unwrap_or_else(PoisonError::into_inner).push_back(range);
-            Self::encode_append(header, &request)
-        });
-        let requests = requests.take_until(ended);
-        let call = within(APPEND_STALL, self.client.append_stream(requests)).await?;
-        let responses = Responses {
-            _alive: alive,
-            stream: call.into_inner(),
-            sent,
-            target: self.header.target,
-            statuses: self.statuses.clone(),
-        };
-        let stream = futures_util::stream::unfold(Some(responses), |responses| async move {
-            let mut responses = responses?;
-            let result = responses.next().await.transpose()?;
-            let goes_on = matches!(result, Ok(Ok(_)));
-            Some((result, goes_on.then_some(responses)))
-        });
-        Ok(Box::pin(stream))
-    }
-}
-
-type AppendResponses<'s> =
-    BoxStream<'s, Result<StreamAppendResult<TypeConfig>, RPCError<TypeConfig>>>;
-
-/// What one message in a pipeline carried.
-struct Range {
-    previous: Option<LogId>,
-    last: Option<LogId>,
-    /// Until its answer.
-    timed: Timed,
-}
-
-struct Responses {
-    /// Dropped with it, it ends the requests.
-    _alive: oneshot::Sender<()>,
-    stream: Streaming<proto::AppendResponse>,
-    sent: Arc<Mutex<VecDeque<Range>>>,
-    target: u64,
-    statuses: Arc<Statuses>,
-}
-
-impl Responses {
-    async fn next(
-        &mut self,
-    ) -> Result<Option<StreamAppendResult<TypeConfig>>, RPCError<TypeConfig>> {
-        let response = loop {
-            match tokio::time::timeout(APPEND_STALL, self.stream.message()).await {
-                Ok(Ok(Some(response))) => break response,
-                Ok(Ok(None)) => return Ok(None),
-                Ok(Err(status)) => return Err(unreachable(&status)),
-                // Nothing is under way: nothing need come back.
-                Err(_) if self.lock().is_empty() => {}
-                Err(_) => return Err(unreachable_because("no answer to appended entries")),
-            }
-        };
-        if let Some(status) = &response.status {
-            self.statuses.note(self.target, status);
-        }
-        let Range { previous, last, timed } =
-            self.lock().pop_front().ok_or_else(|| unreachable_because("an answer too many"))?;
-        drop(timed);
-        Ok(Some(match decode_append(&response, previous)? {
-            AppendEntriesResponse::Success => Ok(last),
-            AppendEntriesResponse::PartialSuccess(matching) => Ok(matching),
-            AppendEntriesResponse::Conflict => {
-                let conflict = previous.ok_or_else(|| unreachable_because(NO_CONFLICT))?;
-                Err(StreamAppendError::Conflict(conflict))
-            }
-            AppendEntriesResponse::HigherVote(vote) => Err(StreamAppendError::HigherVote(vote)),
-        }))
-    }
-
-    fn lock(&self) -> std::sync::MutexGuard<'_, VecDeque<Range>> {
-        self.sent.lock().unwrap_or_else(PoisonError::into_inner)
-    }
 }
 
 impl RaftNetworkV2<TypeConfig> for Connection {
@@ -286,8 +184,12 @@ impl RaftNetworkV2<TypeConfig> for Connection {
         option: RPCOption,
     ) -> Result<AppendEntriesResponse<TypeConfig>, RPCError<TypeConfig>> {
         let message = Self::encode_append(self.header, &request);
-        let _timed = Timed::begin(self.measured.heartbeat.clone());
+        if let Some(until) = self.statuses.pace.rest(self.header.target, Instant::now()) {
+            tokio::time::sleep_until(until).await;
+        }
+        let (asked, _timed) = (Instant::now(), Timed::begin(self.measured.heartbeat.clone()));
         let response = within(option.soft_ttl(), self.heartbeat(message)).await?;
+        self.statuses.pace.note_answer(self.header.target, asked, asked.elapsed());
         self.note(&response);
         decode_append(&response, request.prev_log_id)
     }
@@ -296,7 +198,7 @@ impl RaftNetworkV2<TypeConfig> for Connection {
         &'s mut self,
         input: S,
         option: RPCOption,
-    ) -> BoxFuture<'s, Result<AppendResponses<'s>, RPCError<TypeConfig>>>
+    ) -> BoxFuture<'s, Result<appends::Answers<'s>, RPCError<TypeConfig>>>
     where
         S: Stream<Item = AppendEntriesRequest<TypeConfig>> + Send + Unpin + 'static,
     {
@@ -457,9 +359,6 @@ pub const VERSION: u32 = 1;
 
 /// At both ends. A message holds one chunk of entries, and a chunk at least one entry.
 pub const MESSAGE_BYTES_MAX: usize = 64 * 1024 * 1024;
-
-/// Without an answer to entries under way, the node is taken for unreachable.
-const APPEND_STALL: Duration = Duration::from_secs(10);
 
 const BACKOFF_LAST: Duration = Duration::from_millis(100);
 const NO_CONFLICT: &str = "a conflict before the first entry";

@@ -7,6 +7,7 @@ use std::time::Duration;
 use tokio::time::Instant;
 use tonic::transport::Channel;
 
+use super::pace::Pace;
 use super::types::NodeInfo;
 use crate::clock::Timestamp;
 use crate::proto::cluster as proto;
@@ -78,11 +79,12 @@ pub(super) struct Heard {
 pub(super) struct Statuses {
     heard: Mutex<BTreeMap<u64, Heard>>,
     contact: Mutex<Instant>,
+    pub(super) pace: Pace,
 }
 
 impl Default for Statuses {
     fn default() -> Self {
-        Self { heard: Mutex::default(), contact: Mutex::new(Instant::now()) }
+        Self { heard: Mutex::default(), contact: Mutex::new(Instant::now()), pace: Pace::default() }
     }
 }
 

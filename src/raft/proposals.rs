@@ -12,6 +12,7 @@ use tokio::sync::oneshot;
 use tokio::time::timeout;
 
 use super::Raft;
+use super::callers::Callers;
 use super::types::{Outcome, Payload, TypeConfig};
 
 /// What came of a proposal.
@@ -20,6 +21,7 @@ type Written = Result<Outcome, RaftError<TypeConfig, ClientWriteError<TypeConfig
 pub(super) struct Proposals {
     raft: Raft,
     runtime: Handle,
+    callers: Callers,
     gathered: Mutex<Gathered>,
 }
 
@@ -27,13 +29,15 @@ pub(super) struct Proposals {
 struct Gathered {
     /// As many as `RaftLog::admit` has let in.
     waiting: Vec<(Payload, oneshot::Sender<Written>)>,
-    /// Groups that others wait behind.
-    groups: usize,
+    /// A group is under way, which others wait behind.
+    is_at_work: bool,
+    /// How many the last group had.
+    before: usize,
 }
 
 impl Proposals {
     pub(super) fn new(raft: Raft, runtime: Handle) -> Arc<Self> {
-        Arc::new(Self { raft, runtime, gathered: Mutex::default() })
+        Arc::new(Self { raft, runtime, callers: Callers::default(), gathered: Mutex::default() })
     }
 
     /// Waits until the entry is applied. One that comes alone goes at once; while some are under way,
@@ -46,11 +50,10 @@ impl Proposals {
         let begins = {
             let mut gathered = self.lock();
             gathered.waiting.push((entry, sender));
-            let begins = gathered.groups < GROUPS_MAX;
-            gathered.groups += usize::from(begins);
-            begins
+            !std::mem::replace(&mut gathered.is_at_work, true)
         };
         if begins {
+            self.callers.note();
             let mut group = Group { proposals: Arc::clone(self), ended: false };
             self.runtime.spawn(async move { group.run().await });
         }
@@ -71,13 +74,16 @@ struct Group {
 impl Group {
     async fn run(&mut self) {
         loop {
+            let before = self.proposals.lock().before;
+            self.proposals.callers.let_run(before).await;
             let waiting = {
                 let mut gathered = self.proposals.lock();
                 if gathered.waiting.is_empty() {
-                    gathered.groups -= 1;
+                    gathered.is_at_work = false;
                     self.ended = true;
                     return;
                 }
+                gathered.before = gathered.waiting.len();
                 std::mem::take(&mut gathered.waiting)
             };
             let (entries, senders): (Vec<_>, Vec<_>) = waiting.into_iter().unzip();
@@ -98,7 +104,7 @@ impl Drop for Group {
     /// Where it was broken off, another may take its place.
     fn drop(&mut self) {
         if !self.ended {
-            self.proposals.lock().groups -= 1;
+            self.proposals.lock().is_at_work = false;
         }
     }
 }
@@ -114,9 +120,6 @@ async fn answer(
         sender.send(outcome).unwrap_or_default();
     }
 }
-
-/// One is applied while the next is on its way to the disks.
-const GROUPS_MAX: usize = 2;
 
 /// Longer than disks and a network nearby take.
 const GROUP_TIME_MAX: Duration = Duration::from_millis(10);

@@ -10,6 +10,7 @@ use tokio::runtime::Handle;
 use tokio::sync::oneshot;
 use tokio::time::{Instant, timeout};
 
+use super::callers::Callers;
 use super::types::leadership;
 use super::{LEASE_RETRY, Raft};
 use crate::log::LogError;
@@ -24,6 +25,7 @@ pub(super) struct ReadIndex {
     runtime: Handle,
     /// How long a leader that a quorum does not answer is believed to be one yet.
     patience: Duration,
+    callers: Callers,
     asked: Mutex<Asked>,
 }
 
@@ -31,8 +33,6 @@ pub(super) struct ReadIndex {
 struct Asked {
     /// For the next round: one under way may have begun before they asked.
     waiting: Vec<oneshot::Sender<Confirmed>>,
-    /// The runtime of the requests.
-    callers: Option<Handle>,
     stage: Stage,
 }
 
@@ -47,7 +47,13 @@ enum Stage {
 
 impl ReadIndex {
     pub(super) fn new(raft: Raft, runtime: Handle, patience: Duration) -> Arc<Self> {
-        Arc::new(Self { raft, runtime, patience, asked: Mutex::default() })
+        Arc::new(Self {
+            raft,
+            runtime,
+            patience,
+            callers: Callers::default(),
+            asked: Mutex::default(),
+        })
     }
 
     /// # Errors
@@ -70,9 +76,7 @@ impl ReadIndex {
     fn join(&self, sender: oneshot::Sender<Confirmed>) -> bool {
         let mut asked = self.lock();
         asked.waiting.push(sender);
-        if asked.callers.is_none() {
-            asked.callers = Handle::try_current().ok();
-        }
+        self.callers.note();
         if asked.stage == Stage::Idle {
             asked.stage = Stage::Gathering;
         }
@@ -147,11 +151,7 @@ impl Rounds {
 
     /// `before`: how many the last round was for.
     async fn next(&mut self, before: usize) -> Option<Vec<oneshot::Sender<Confirmed>>> {
-        let callers = self.asker.lock().callers.clone().filter(|_| before >= BUSY);
-        if let Some(callers) = callers {
-            // Runs after the requests that are ready: on a busy node they are for this round, too.
-            drop(timeout(GATHER_MAX, callers.spawn(async {})).await);
-        }
+        self.asker.callers.let_run(before).await;
         let mut asked = self.asker.lock();
         self.ended = asked.waiting.is_empty();
         if self.ended {
@@ -173,9 +173,6 @@ impl Drop for Rounds {
 
 /// Requests are gathered for so long while a round is under way; then another begins beside it.
 const GATHER_MAX: Duration = Duration::from_millis(1);
-
-/// So many ask at one time only where there is much to do.
-const BUSY: usize = 4;
 
 #[cfg(test)]
 mod tests;

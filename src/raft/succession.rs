@@ -3,6 +3,7 @@
 //! **Invariant:** this weakens no rule of raft's: each node gives up its own lease alone, by what
 //! it has seen itself, and a quorum has to have seen it. Reads do not rely on leases.
 
+use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use openraft::async_runtime::watch::WatchReceiver as _;
@@ -18,6 +19,7 @@ impl RaftLog {
         if !vote.committed || vote.leader_id.node_id != node || node == self.id {
             return;
         }
+        self.ended_term.store(vote.leader_id.term, Ordering::Relaxed);
         // Gives the lease up, and no more: it is not this node that is named.
         let given_up = TransferLeaderRequest::new(vote, node, None);
         if self.raft.handle_transfer_leader(given_up).await.is_err() {
@@ -37,6 +39,11 @@ impl RaftLog {
             }
             tokio::time::sleep(TRY_AGAIN).await;
         }
+    }
+
+    /// Whether nothing more will come of who led in this term, though its connections may be open yet.
+    pub fn has_ended(&self, term: u64) -> bool {
+        self.ended_term.load(Ordering::Relaxed) == term
     }
 
     /// Voters with a higher id than this node's, without `gone`.

@@ -91,7 +91,8 @@ struct Known {
 /// Publishes who leads, and that raft has stopped.
 async fn follow(raft: Raft, candidacy: Arc<Candidacy>, look: Duration, known: Known) {
     let Known { leader, stopped, statuses } = known;
-    let mut metrics = raft.metrics();
+    // These change with vote, role and members; the others with each entry.
+    let mut metrics = raft.server_metrics();
     let mut stood = metrics.borrow_watched().vote.leader_id.term;
     loop {
         let now = metrics.borrow_watched().clone();
@@ -123,18 +124,18 @@ async fn follow(raft: Raft, candidacy: Arc<Candidacy>, look: Duration, known: Kn
             changed
         });
         statuses.retain(|id| membership.get_node(&id).is_some());
-        if let Err(fatal) = &now.running_state {
-            leader.send_replace(None);
-            stopped.send_replace(Some(fatal.to_string()));
-            return;
-        }
+        // Amid a change of voters there are two quorums to make.
+        let is_plain = membership.get_joint_config().len() == 1;
+        statuses.pace.set_voters(membership.voter_ids().filter(|id| is_plain && *id != now.id));
         let changed = tokio::select! {
             changed = metrics.changed() => changed.is_ok(),
             () = turns(&candidacy, leaderless, look) => true,
         };
         if !changed {
             leader.send_replace(None);
-            stopped.send_replace(Some("raft has ended".into()));
+            let fatal = raft.metrics().borrow_watched().running_state.clone().err();
+            let why = fatal.map_or_else(|| "raft has ended".into(), |fatal| fatal.to_string());
+            stopped.send_replace(Some(why));
             return;
         }
     }
@@ -143,7 +144,7 @@ async fn follow(raft: Raft, candidacy: Arc<Candidacy>, look: Duration, known: Kn
 /// Ends once a leader is heard again, or none has been for long.
 async fn turns(candidacy: &Candidacy, was_leaderless: bool, look: Duration) {
     while candidacy.is_leaderless() == was_leaderless {
-        tokio::time::sleep(look).await;
+        drop(tokio::time::timeout(look, candidacy.heard_again()).await);
     }
 }
 
@@ -204,8 +205,13 @@ async fn keep_short(raft: Raft, options: Options, sizes: Arc<Sizes>) {
         {
             return;
         }
+        // Not for each entry: nothing here is urgent.
+        tokio::time::sleep(LENGTH_LOOK).await;
         if data.changed().await.is_err() {
             return;
         }
     }
 }
+
+/// Between two looks at the length of the log.
+const LENGTH_LOOK: Duration = Duration::from_millis(10);

@@ -1,3 +1,5 @@
+use futures_util::FutureExt as _;
+
 use super::*;
 use crate::raft::Profile;
 
@@ -33,6 +35,7 @@ async fn silence_is_known_once_a_leader_is_heard_again() {
     let candidacy = Candidacy::new(&timing, true);
     candidacy.hear();
     assert_eq!(candidacy.last_silence(), None);
+    assert!(candidacy.heard_again().now_or_never().is_none());
     timing.heartbeat = Duration::ZERO;
     let candidacy = Candidacy::new(&timing, true);
     assert_eq!(candidacy.last_silence(), None, "it goes on");
@@ -40,4 +43,5 @@ async fn silence_is_known_once_a_leader_is_heard_again() {
     let silence = candidacy.since_leader();
     candidacy.hear();
     assert!(candidacy.last_silence().is_some_and(|known| known >= silence));
+    assert!(candidacy.heard_again().now_or_never().is_some());
 }

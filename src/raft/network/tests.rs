@@ -1,13 +1,19 @@
+mod appends;
+
+use std::pin::Pin;
+
+use futures_util::{StreamExt as _, TryStreamExt as _};
 use hyper::server::conn::http2;
 use hyper::service::service_fn;
 use hyper_util::rt::{TokioExecutor, TokioIo};
 use tokio::net::TcpListener;
 use tokio::runtime::Handle;
-use tokio::sync::Notify;
+use tokio::sync::{Notify, oneshot};
 use tonic::transport::Endpoint;
 use tonic::{Request, Response, Status};
 use tower_service::Service as _;
 
+use super::appends::STALL;
 use super::*;
 use crate::proto::cluster::raft_server::{Raft, RaftServer};
 use crate::raft::types::{Entry, LeaderId};
@@ -17,7 +23,11 @@ use crate::raft::types::{Entry, LeaderId};
 struct Echo {
     /// It has been asked what it does not answer.
     silent: Arc<Notify>,
+    /// Where given, each message is accepted once this has ended.
+    script: Option<Script>,
 }
+
+type Script = Arc<dyn Fn(proto::AppendRequest) -> BoxFuture<'static, ()> + Send + Sync>;
 
 /// Never answered.
 const SILENT: u64 = 100;
@@ -33,6 +43,13 @@ impl Raft for Echo {
         &self,
         request: Request<Streaming<proto::AppendRequest>>,
     ) -> Result<Response<Self::AppendStreamStream>, Status> {
+        if let Some(script) = self.script.clone() {
+            let result = Some(proto::append_response::Result::Success(proto::Success {}));
+            let answers = request.into_inner().and_then(move |message| {
+                script(message).map(move |()| Ok(proto::AppendResponse { result, status: None }))
+            });
+            return Ok(Response::new(Box::pin(answers)));
+        }
         let state = Some((request.into_inner(), self.silent.clone()));
         let answers = futures_util::stream::unfold(state, |state| async move {
             let (mut questions, silent) = state?;
@@ -50,9 +67,10 @@ impl Raft for Echo {
 
     async fn vote(
         &self,
-        _: Request<proto::VoteRequest>,
+        request: Request<proto::VoteRequest>,
     ) -> Result<Response<proto::VoteResponse>, Status> {
-        Err(Status::unimplemented("vote"))
+        let vote = request.into_inner().vote;
+        Ok(Response::new(proto::VoteResponse { vote, granted: true, last: None }))
     }
 
     async fn pre_vote(
@@ -104,22 +122,26 @@ fn heartbeat(committed: u64) -> proto::AppendRequest {
     proto::AppendRequest { committed: Some(committed), ..Default::default() }
 }
 
-/// The way to a node that answers so, for one connection.
+/// The way to a node that answers so.
 fn echoing(listener: TcpListener, echo: Echo) -> (Network, tokio::task::JoinHandle<()>) {
     let address = listener.local_addr().unwrap();
     let server = RaftServer::new(echo);
     let serving = Handle::current().spawn(async move {
-        let (stream, _) = listener.accept().await.unwrap();
-        let service = service_fn(move |request| server.clone().call(request));
-        let builder = http2::Builder::new(TokioExecutor::new());
-        drop(builder.serve_connection(TokioIo::new(stream), service).await);
+        let mut connections = tokio::task::JoinSet::new();
+        while let Ok((stream, _)) = listener.accept().await {
+            stream.set_nodelay(true).unwrap();
+            let server = server.clone();
+            let service = service_fn(move |request| server.clone().call(request));
+            let builder = http2::Builder::new(TokioExecutor::new());
+            connections.spawn(builder.serve_connection(TokioIo::new(stream), service));
+        }
     });
     let network = Network {
         id: 7,
         peers: Arc::new(At(Endpoint::from_shared(format!("http://{address}")).unwrap())),
         statuses: Arc::default(),
         backoff: Vec::new(),
-        snapshot_timeout: APPEND_STALL,
+        snapshot_timeout: STALL,
     };
     (network, serving)
 }
@@ -171,7 +193,7 @@ async fn what_is_to_be_sent_is_let_go_with_the_answers() {
     let mut answers = connection.pipeline(Box::pin(first.chain(next))).await.unwrap();
     assert!(answers.next().await.is_some());
     drop(answers);
-    let let_go = tokio::time::timeout(APPEND_STALL, let_go).await;
+    let let_go = tokio::time::timeout(STALL, let_go).await;
     assert!(let_go.is_ok(), "raft would wait for it");
     serving.abort();
 }

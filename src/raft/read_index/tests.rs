@@ -4,6 +4,7 @@ use std::sync::mpsc;
 use futures_util::future::poll_immediate;
 
 use super::*;
+use crate::raft::callers::BUSY;
 use crate::raft::tests::{alone, leads};
 use crate::raft::{MemoryLogStore, MemoryStateStore, NodeInfo};
 
@@ -41,7 +42,7 @@ async fn the_next_question_of_a_busy_node_is_for_all_that_are_ready_too() {
     // As while a round is under way.
     let mut rounds = Rounds { asker: node.read_index.clone(), ended: false };
     rounds.asker.lock().stage = Stage::AtWork;
-    rounds.asker.lock().callers = Some(Handle::current());
+    rounds.asker.callers.note();
     let requests: Vec<_> = (0..READY)
         .map(|_| {
             let node = node.clone();

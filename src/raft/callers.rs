@@ -1,0 +1,31 @@
+//! The runtime of the requests, seen from raft's.
+
+use std::sync::OnceLock;
+use std::time::Duration;
+
+use tokio::runtime::Handle;
+
+#[derive(Default)]
+pub(super) struct Callers(OnceLock<Handle>);
+
+impl Callers {
+    /// Called by a request.
+    pub(super) fn note(&self) {
+        self.0.get_or_init(Handle::current);
+    }
+
+    /// Returns once the requests that are ready have run, so that what costs the same for one as for many
+    /// is for them, too. `before`: for how many it was last; who comes alone does not wait.
+    pub(super) async fn let_run(&self, before: usize) {
+        if let Some(callers) = self.0.get().filter(|_| before >= BUSY) {
+            // What yields goes on after tokio has looked at the sockets.
+            drop(tokio::time::timeout(WAIT_MAX, callers.spawn(tokio::task::yield_now())).await);
+        }
+    }
+}
+
+/// So many come together only where there is much to do.
+pub(super) const BUSY: usize = 2;
+
+/// Requests may keep their threads for long.
+const WAIT_MAX: Duration = Duration::from_millis(2);

@@ -1,0 +1,225 @@
+//! Entries on their way to one member, sent while earlier ones are still under way.
+//!
+//! **Invariant:** raft is told that a member has the log up to an entry only when that has answered every
+//! message that ends there. openraft takes such an answer for one to all of them, also to a later one that
+//! tells only what is committed, and for proof that it still led when it made that: a leader that was paused
+//! would let old answers confirm new reads. So its messages are taken here, in the task that it is
+//! answered in, and none can come between our look and its own.
+
+use std::collections::VecDeque;
+use std::pin::Pin;
+use std::sync::{Arc, Mutex, PoisonError};
+use std::task::Poll;
+use std::time::Duration;
+
+use futures_util::{Stream, StreamExt as _, stream};
+use openraft::base::BoxStream;
+use openraft::errors::RPCError;
+use openraft::raft::{
+    AppendEntriesRequest, AppendEntriesResponse, StreamAppendError, StreamAppendResult,
+};
+use prost::Message as _;
+use tokio::sync::mpsc;
+use tokio::time::{Instant, Sleep, sleep};
+use tonic::Streaming;
+
+use super::{
+    Connection, Measured, NO_CONFLICT, decode_append, unreachable, unreachable_because, within,
+};
+use crate::proto::cluster as proto;
+use crate::raft::peers::Statuses;
+use crate::raft::types::{LogId, TypeConfig};
+use crate::telemetry::Timed;
+
+type Message = AppendEntriesRequest<TypeConfig>;
+type Failed = RPCError<TypeConfig>;
+type Answer = StreamAppendResult<TypeConfig>;
+pub(super) type Answers<'s> = BoxStream<'s, Result<Answer, Failed>>;
+
+struct Appends {
+    header: proto::Header,
+    measured: Measured,
+    statuses: Arc<Statuses>,
+    /// Until raft has no more. Bounded by [`UNDER_WAY_MAX`].
+    call: Option<mpsc::UnboundedSender<proto::AppendRequest>>,
+    /// The other end. It goes with this: HTTP/2 keeps a call that is given up while its node reads nothing.
+    queue: Arc<Mutex<mpsc::UnboundedReceiver<proto::AppendRequest>>>,
+    under_way: VecDeque<Range>,
+    /// Raft has not been told of the last answer.
+    is_withheld: bool,
+    /// Tells only what is committed, as the next entries will.
+    put_off: Option<Message>,
+    /// The last message had several entries.
+    is_busy: bool,
+    put_off_until: Pin<Box<Sleep>>,
+    stalled: Pin<Box<Sleep>>,
+}
+
+/// What one message carried.
+struct Range {
+    previous: Option<LogId>,
+    last: Option<LogId>,
+    bytes: usize,
+    /// Raft has made another since that ends at the same entry.
+    is_repeated: bool,
+    /// Until its answer.
+    _timed: Timed,
+}
+
+impl Connection {
+    /// `input` is let go with the answers: openraft waits for that, before it sends anything else to this node.
+    pub(super) async fn pipeline<'s>(
+        &mut self,
+        mut input: impl Stream<Item = Message> + Send + Unpin + 'static,
+    ) -> Result<Answers<'s>, Failed> {
+        // openraft backs off as it makes the first request. A call that fails before it wants one
+        // (a refused connection) would be made again at once, without end.
+        let Some(first) = input.next().await else { return Ok(Box::pin(stream::empty())) };
+        let (call, queue) = mpsc::unbounded_channel();
+        let mut appends = Appends {
+            header: self.header,
+            measured: self.measured.clone(),
+            statuses: self.statuses.clone(),
+            call: Some(call),
+            queue: Arc::new(Mutex::new(queue)),
+            under_way: VecDeque::new(),
+            is_withheld: false,
+            put_off: None,
+            is_busy: false,
+            put_off_until: Box::pin(sleep(Duration::ZERO)),
+            stalled: Box::pin(sleep(STALL)),
+        };
+        appends.send(&first);
+        let queue = Arc::downgrade(&appends.queue);
+        let sent = stream::poll_fn(move |context| match queue.upgrade() {
+            Some(queue) => queue.lock().unwrap_or_else(PoisonError::into_inner).poll_recv(context),
+            None => Poll::Ready(None),
+        });
+        let responses = within(STALL, self.client.append_stream(sent)).await?.into_inner();
+        let all = Box::new((appends, input, responses));
+        Ok(Box::pin(stream::unfold(Some(all), |all| async move {
+            let mut all = all?;
+            let (appends, input, responses) = &mut *all;
+            let result = appends.next(input, responses).await.transpose()?;
+            let goes_on = matches!(result, Ok(Ok(_)));
+            Some((result, goes_on.then_some(all)))
+        })))
+    }
+}
+
+impl Appends {
+    /// Sends until there is something to tell.
+    async fn next(
+        &mut self,
+        input: &mut (impl Stream<Item = Message> + Unpin),
+        responses: &mut Streaming<proto::AppendResponse>,
+    ) -> Result<Option<Answer>, Failed> {
+        loop {
+            let has_room = self.call.is_some()
+                && self.under_way.len() < UNDER_WAY_MAX
+                && self.under_way.iter().map(|one| one.bytes).sum::<usize>() < UNDER_WAY_BYTES_MAX;
+            tokio::select! {
+                // Answers first: the next message may be one that they would have to wait for.
+                biased;
+                response = responses.message() => {
+                    let response = response.map_err(|status| unreachable(&status))?;
+                    let Some(response) = response else { return Ok(None) };
+                    if let Some(answer) = self.hear(&response)? {
+                        return Ok(Some(answer));
+                    }
+                }
+                message = input.next(), if has_room => self.take(message),
+                () = &mut self.put_off_until, if self.put_off.is_some() => self.send_put_off(),
+                () = &mut self.stalled, if !self.under_way.is_empty() => {
+                    return Err(unreachable_because("no answer to appended entries"));
+                }
+            }
+        }
+    }
+
+    fn take(&mut self, message: Option<Message>) {
+        let Some(message) = message else {
+            self.send_put_off();
+            self.call = None;
+            return;
+        };
+        if let Some(before) = self.under_way.back_mut() {
+            before.is_repeated |= message.entries.is_empty();
+        }
+        // No write waits for its answer.
+        let is_settled = message.entries.is_empty() && message.leader_commit >= message.prev_log_id;
+        if is_settled && self.is_busy && self.put_off.is_none() {
+            self.put_off_until.as_mut().reset(Instant::now() + PUT_OFF);
+            self.put_off = Some(message);
+        } else {
+            // This one says all that that one does.
+            self.put_off = None;
+            self.send(&message);
+        }
+    }
+
+    fn send_put_off(&mut self) {
+        if let Some(message) = self.put_off.take() {
+            self.send(&message);
+        }
+    }
+
+    fn send(&mut self, message: &Message) {
+        if self.under_way.is_empty() {
+            self.stalled.as_mut().reset(Instant::now() + STALL);
+        }
+        self.is_busy = message.entries.len() > 1;
+        self.measured.entries.increment(message.entries.len() as u64);
+        let encoded = Connection::encode_append(self.header, message);
+        self.under_way.push_back(Range {
+            previous: message.prev_log_id,
+            last: message.entries.last().map(|entry| entry.log_id).or(message.prev_log_id),
+            bytes: encoded.encoded_len(),
+            is_repeated: false,
+            _timed: Timed::begin(self.measured.append.clone()),
+        });
+        if let Some(call) = &self.call {
+            // That the call has ended is told by its responses.
+            drop(call.send(encoded));
+        }
+    }
+
+    /// `None` where the answer to a later message has to tell it.
+    fn hear(&mut self, response: &proto::AppendResponse) -> Result<Option<Answer>, Failed> {
+        self.stalled.as_mut().reset(Instant::now() + STALL);
+        if let Some(status) = &response.status {
+            self.statuses.note(self.header.target, status);
+        }
+        let Range { previous, last, is_repeated, .. } =
+            self.under_way.pop_front().ok_or_else(|| unreachable_because("an answer too many"))?;
+        Ok(match decode_append(response, previous)? {
+            AppendEntriesResponse::Success => {
+                let was_withheld = std::mem::replace(&mut self.is_withheld, is_repeated);
+                if is_repeated {
+                    // Who is always a little behind is seen to come along all the same.
+                    (was_withheld && previous != last).then_some(Ok(previous))
+                } else {
+                    Some(Ok(last))
+                }
+            }
+            AppendEntriesResponse::PartialSuccess(matching) => Some(Ok(matching)),
+            AppendEntriesResponse::Conflict => {
+                let conflict = previous.ok_or_else(|| unreachable_because(NO_CONFLICT))?;
+                Some(Err(StreamAppendError::Conflict(conflict)))
+            }
+            AppendEntriesResponse::HigherVote(vote) => {
+                Some(Err(StreamAppendError::HigherVote(vote)))
+            }
+        })
+    }
+}
+
+/// As long as busy clients take to read their answers and to write again.
+const PUT_OFF: Duration = Duration::from_millis(2);
+
+/// Messages without an answer; what comes meanwhile goes in fewer, larger ones.
+const UNDER_WAY_MAX: usize = 128;
+const UNDER_WAY_BYTES_MAX: usize = 8 << 20;
+
+/// Without an answer to entries under way, the node is taken for unreachable.
+pub(super) const STALL: Duration = Duration::from_secs(10);

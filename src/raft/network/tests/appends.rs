@@ -1,0 +1,131 @@
+use std::collections::BTreeMap;
+
+use futures_util::future::poll_immediate;
+use futures_util::stream;
+use tokio::sync::watch;
+
+use super::*;
+use crate::log::ReplicatedLog as _;
+use crate::raft::tests::{leads, put};
+use crate::raft::{
+    MemoryLogStore, MemoryStateStore, NoObserver, Options, Parts, Profile, RaftLog, Timing,
+};
+
+async fn scripted(script: Script) -> Network {
+    let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
+    echoing(listener, Echo { script: Some(script), ..Echo::default() }).0
+}
+
+/// The entries after `previous` up to `last`, all before them committed.
+fn message((previous, last): (u64, u64)) -> AppendEntriesRequest<TypeConfig> {
+    let mut message = append(last, previous);
+    message.entries.retain(|entry| entry.log_id.index > previous);
+    AppendEntriesRequest { prev_log_id: message.leader_commit, ..message }
+}
+
+#[tokio::test]
+async fn raft_hears_of_an_entry_once_all_messages_that_end_there_are_answered() {
+    for (made, arrive, told) in [
+        (vec![(0, 1), (1, 2)], 2, vec![1, 2]),
+        (vec![(0, 1), (1, 1), (1, 1)], 3, vec![1]),
+        // What is committed goes with the next entries, and by itself where none come.
+        (vec![(0, 2), (2, 2), (2, 4), (4, 4), (4, 6), (6, 6)], 4, vec![2, 4, 6]),
+    ] {
+        let (all_made, arrived) = (watch::Sender::new(false), watch::Sender::new(0));
+        let (gate, counted) = (all_made.subscribe(), arrived.clone());
+        let script: Script = Arc::new(move |_| {
+            counted.send_modify(|count| *count += 1);
+            let mut gate = gate.clone();
+            async move { drop(gate.wait_for(|open| *open).await) }.boxed()
+        });
+        let mut connection = scripted(script).await.new_client(8, &NodeInfo::default()).await;
+        let input = stream::iter(made.clone()).map(message).chain(stream::poll_fn(move |_| {
+            all_made.send_replace(true);
+            std::task::Poll::Pending
+        }));
+        let answers = connection.pipeline(input).await.unwrap().take(told.len());
+        let heard =
+            answers.map(|answer| answer.unwrap().unwrap().unwrap().index).collect::<Vec<_>>();
+        let heard = tokio::time::timeout(STALL, heard).await.unwrap();
+        assert_eq!((heard, *arrived.borrow()), (told, arrive), "{made:?}");
+    }
+}
+
+#[derive(Clone, Copy, PartialEq)]
+enum Follower {
+    Follows,
+    /// It has taken a write, and follows another leader since.
+    Gone,
+    /// Its answer to that write arrives.
+    Heard,
+}
+
+fn follower(state: watch::Sender<Follower>) -> Script {
+    Arc::new(move |message| {
+        let state = state.clone();
+        Box::pin(async move {
+            // Membership and the leader's first entry come before it.
+            if message.entries.iter().any(|entry| entry.id.is_some_and(|id| id.index > 1)) {
+                state.send_replace(Follower::Gone);
+                drop(state.subscribe().wait_for(|now| *now == Follower::Heard).await);
+            } else if *state.borrow() != Follower::Follows {
+                std::future::pending::<()>().await;
+            }
+        })
+    })
+}
+
+struct ById(BTreeMap<u64, Arc<dyn Peers>>);
+
+impl Peers for ById {
+    fn channel(&self, node: u64, info: &NodeInfo, lane: Lane) -> Channel {
+        self.0[&node].channel(node, info, lane)
+    }
+}
+
+/// As a leader finds it that was paused: answers of before wait for it, beside a new read.
+#[tokio::test]
+async fn answers_given_before_a_read_do_not_confirm_it() {
+    let followers = [8, 9].map(|id| (id, watch::Sender::new(Follower::Follows)));
+    let mut peers = BTreeMap::new();
+    for (id, state) in &followers {
+        peers.insert(*id, scripted(follower(state.clone())).await.peers);
+    }
+    let parts = Parts {
+        id: 7,
+        log: MemoryLogStore::default(),
+        state: Arc::new(MemoryStateStore::default()),
+        observer: Arc::new(NoObserver),
+        peers: Arc::new(ById(peers)),
+        options: Options { timing: Timing::new(Profile::Wan, 1), ..Options::default() },
+    };
+    let node = RaftLog::start(parts).await.unwrap();
+    node.set_candidate(true);
+    node.initialize([7, 8, 9].map(|id| (id, NodeInfo::default())).into()).await.unwrap();
+    let leadership = leads(&node).await.leadership;
+    node.begin().await.unwrap();
+    let both_follow = |now: &openraft::RaftMetrics<TypeConfig>| {
+        now.replication
+            .iter()
+            .flatten()
+            .filter(|(_, has)| has.is_some_and(|id| id.index == 1))
+            .count()
+            == 3
+    };
+    node.raft.wait(Some(STALL)).metrics(both_follow, "both have the log").await.unwrap();
+    let writer = node.clone();
+    let write =
+        Handle::current().spawn(async move { writer.propose(put(leadership, 1, b"a")).await });
+    for (_, state) in &followers {
+        drop(state.subscribe().wait_for(|now| *now == Follower::Gone).await);
+    }
+    let mut read = Box::pin(node.raft.ensure_linearizable(openraft::ReadPolicy::ReadIndex));
+    assert!(poll_immediate(&mut read).await.is_none());
+    node.raft.with_raft_state(|_| ()).await.unwrap();
+    // The first commits the write, which raft tells the second in a message that is newer than the read.
+    followers[0].1.send_replace(Follower::Heard);
+    write.await.unwrap().unwrap();
+    followers[1].1.send_replace(Follower::Heard);
+    assert!(read.await.is_err(), "nobody has answered anything that was sent after it");
+    node.shutdown().await;
+}
