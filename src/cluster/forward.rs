@@ -5,14 +5,15 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
-use serde_json::{Map, Value};
 
 use super::hello::Refusal;
 use crate::clock::Timestamp;
 use crate::proto::forward as proto;
 use crate::proto::forward::Operation as EncodedOperation;
 use crate::record::{Numbers, OriginId, RequestId};
-use crate::request::wire::{Malformed, decode_error, decode_reply, encode_error, encode_reply};
+use crate::request::wire::{
+    Malformed, decode_error, decode_reply, encode_error, encode_reply, parse,
+};
 use crate::request::{Error, Operation, Reply, Request};
 use crate::secret::Secret;
 
@@ -60,6 +61,9 @@ pub enum ForwardError {
     /// It may have taken effect.
     #[error("the active node did not answer: {0}")]
     Unknown(String),
+    /// It was handled, and would be to no avail once more.
+    #[error("the answer is too large to pass between nodes: ask the active node")]
+    TooLarge,
     /// The other node speaks otherwise.
     #[error("the message cannot be read: {0}")]
     Malformed(&'static str),
@@ -141,7 +145,7 @@ pub(super) fn decode(message: proto::Request) -> Result<Forwarded, ForwardError>
         namespace: message.namespace,
         namespace_id: String::new(),
         path: message.path,
-        params: object(&message.parameters)?,
+        params: parse(&message.parameters)?,
         token: message.token.map(|token| Arc::new(Secret::new(token))),
         wrap_ttl: message.wrap_ttl_milliseconds.map(Duration::from_millis),
         remote: remote.map_err(|_| ForwardError::Malformed("remote"))?,
@@ -227,10 +231,6 @@ fn known_as(message: &proto::Request) -> Result<Option<RequestId>, ForwardError>
         }
         (false, false) => return Err(ForwardError::Malformed("request id")),
     })
-}
-
-fn object(bytes: &[u8]) -> Result<Map<String, Value>, ForwardError> {
-    serde_json::from_slice(bytes).map_err(|_| ForwardError::Malformed("JSON"))
 }
 
 fn milliseconds(duration: Duration) -> u64 {

@@ -9,9 +9,11 @@ use futures_util::stream::{self, BoxStream};
 use futures_util::{Stream, StreamExt as _};
 use tokio::runtime::Handle;
 use tokio::sync::watch;
+use tonic::transport::Channel;
 use tonic::{Request, Response, Status, Streaming};
 
 use super::Cluster;
+use super::exchange::{self, Answers, broke_off};
 use super::forward::{
     ForwardError, Forwarded, Outcome, decode, decode_answer, encode, encode_answer,
 };
@@ -48,13 +50,14 @@ impl Cluster {
     ) -> Result<(Outcome, u64), ForwardError> {
         let message = encode(forwarded);
         let message = message.map_err(|_| ForwardError::Malformed("request"))?;
-        let mut client = ForwardClient::new(self.dialler.forward_channel(node, info))
-            .max_decoding_message_size(MESSAGE_BYTES_MAX)
-            .max_encoding_message_size(MESSAGE_BYTES_MAX);
-        let answer = tokio::time::timeout(forwarded.remaining, client.handle(message)).await;
-        match answer {
+        let answer = async {
+            match self.exchanges.send(node, message) {
+                Ok(sent) => sent.answer().await,
+                Err(message) => Box::pin(self.call(node, info, *message)).await,
+            }
+        };
+        match tokio::time::timeout(forwarded.remaining, answer).await {
             Ok(Ok(answer)) => {
-                let answer = answer.into_inner();
                 let applied = answer.applied;
                 Ok((decode_answer(answer)?, applied))
             }
@@ -76,9 +79,7 @@ impl Cluster {
         body: BodyChunks,
     ) -> Result<(Outcome, u64), ForwardError> {
         let message = encode(forwarded).map_err(|_| ForwardError::Malformed("request"))?;
-        let mut client = ForwardClient::new(self.dialler.forward_channel(node, info))
-            .max_decoding_message_size(MESSAGE_BYTES_MAX)
-            .max_encoding_message_size(MESSAGE_BYTES_MAX);
+        let mut client = self.forward_client(node, info);
         let first = stream::once(async { Part::Request(message) });
         let parts = first.chain(parts(body)).map(|part| proto::UploadPart { part: Some(part) });
         match client.upload(parts).await {
@@ -89,6 +90,25 @@ impl Cluster {
             }
             Err(status) => Err(forward_error(&status)),
         }
+    }
+
+    /// One request in a call of its own.
+    async fn call(
+        &self,
+        node: u64,
+        info: &NodeInfo,
+        message: proto::Request,
+    ) -> Result<proto::Answer, Status> {
+        let mut client = self.forward_client(node, info);
+        let answer = client.handle(message).await?.into_inner();
+        self.exchanges.open(node, client);
+        Ok(answer)
+    }
+
+    fn forward_client(&self, node: u64, info: &NodeInfo) -> ForwardClient<Channel> {
+        ForwardClient::new(self.dialler.forward_channel(node, info))
+            .max_decoding_message_size(MESSAGE_BYTES_MAX)
+            .max_encoding_message_size(MESSAGE_BYTES_MAX)
     }
 }
 
@@ -146,9 +166,7 @@ fn forward_error(status: &Status) -> ForwardError {
             ForwardError::NotSent(status.message().into())
         }
         // Of tonic: the next one would be as large.
-        tonic::Code::OutOfRange => {
-            ForwardError::Malformed("answer: too large to pass between nodes, ask the active one")
-        }
+        tonic::Code::OutOfRange => ForwardError::TooLarge,
         _ => ForwardError::Unknown(status.message().into()),
     }
 }
@@ -174,6 +192,23 @@ pub(super) struct Forwarding {
 
 #[tonic::async_trait]
 impl forward_server::Forward for Forwarding {
+    type ExchangeStream = Answers;
+
+    async fn exchange(
+        &self,
+        request: Request<Streaming<proto::TaggedRequest>>,
+    ) -> Result<Response<Answers>, Status> {
+        let (peer, this) = (peer(&request), Arc::new(self.clone()));
+        let handle = move |message| {
+            let (peer, this) = (peer.clone(), Arc::clone(&this));
+            async move {
+                let outcome = this.handler.handle(received(message, peer)?).await;
+                Ok(encode_answer(outcome, *this.applied.borrow()))
+            }
+        };
+        Ok(Response::new(exchange::serve(request.into_inner(), &self.requests, handle)))
+    }
+
     async fn handle(
         &self,
         request: Request<proto::Request>,
@@ -206,7 +241,7 @@ impl Forwarding {
         handling: BoxFuture<'static, Outcome>,
     ) -> Result<Response<proto::Answer>, Status> {
         let handling = self.requests.spawn(handling);
-        let outcome = handling.await.map_err(|_| Status::aborted("the request broke off"))?;
+        let outcome = handling.await.map_err(|_| broke_off())?;
         Ok(Response::new(encode_answer(outcome, *self.applied.borrow())))
     }
 }

@@ -5,6 +5,7 @@
 
 mod authority;
 mod dial;
+mod exchange;
 mod forward;
 mod forwarding;
 mod hello;
@@ -46,6 +47,7 @@ use crate::proto::cluster::raft_server::RaftServer;
 use crate::proto::forward::forward_server::ForwardServer;
 use crate::raft::{MESSAGE_BYTES_MAX, NodeInfo, Peers, RaftService, Timing};
 use dial::Dialler;
+use exchange::Exchanges;
 use forwarding::Forwarding;
 use join::Joining;
 use moved::Moving;
@@ -58,6 +60,7 @@ pub struct Cluster {
     identity: Arc<Identity>,
     trust: Arc<Trust>,
     dialler: Arc<Dialler>,
+    exchanges: Exchanges,
     open: Arc<Open>,
     server: Arc<Server>,
 }
@@ -100,7 +103,7 @@ impl Cluster {
             lost: broadcast::Sender::new(LOST_MAX),
         };
         let (dialler, server) = (Arc::new(dialler), Arc::new(server));
-        Ok(Self { identity, trust, dialler, open, server })
+        Ok(Self { identity, trust, dialler, exchanges: Exchanges::default(), open, server })
     }
 
     pub fn identity(&self) -> &Arc<Identity> {
@@ -190,12 +193,14 @@ impl Cluster {
     /// Ends every connection on which requests are forwarded: this node has sealed.
     pub fn close_forwarding(&self) {
         self.dialler.close_forwarding();
+        self.exchanges.close_all();
         self.open.close_forwarding();
     }
 
     /// Ends every connection with a node: it was removed.
     pub fn close_node(&self, node: u64) {
         self.dialler.forget(node);
+        self.exchanges.close(node);
         self.open.close_node(node);
     }
 

@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 use std::convert::Infallible;
 use std::io;
 use std::net::SocketAddr;
+use std::os::fd::AsFd as _;
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
@@ -252,7 +253,7 @@ struct Greeted {
 }
 
 impl Greeted {
-    async fn serve(self, offered: &Offered) {
+    async fn serve(mut self, offered: &Offered) {
         let (routes, elsewhere) = match self.purpose {
             Purpose::Replication => (Some(&offered.replication), None),
             Purpose::Forwarding => (offered.forwarding.as_ref(), Some(&offered.requests)),
@@ -260,6 +261,9 @@ impl Greeted {
             Purpose::Presence => return self.attend().await,
         };
         let Some(routes) = routes.cloned() else { return };
+        if let Some(Err(error)) = elsewhere.map(|requests| self.move_to(requests)) {
+            tracing::debug!(%error, "a connection is watched by raft's threads");
+        }
         let serving = self.run(routes);
         match elsewhere {
             None => serving.await,
@@ -270,6 +274,14 @@ impl Greeted {
                 while task.join_next().await.is_some() {}
             }
         }
+    }
+
+    /// A socket is watched by the runtime that made it, which would have to wake the other for each read.
+    fn move_to(&mut self, runtime: &Handle) -> io::Result<()> {
+        let _there = runtime.enter();
+        let (socket, _) = self.stream.get_mut();
+        *socket = TcpStream::from_std(socket.as_fd().try_clone_to_owned()?.into())?;
+        Ok(())
     }
 
     /// Waits for the end of a connection by which another node shows that it is there.

@@ -7,7 +7,7 @@ use std::time::Duration;
 use bytes::Bytes;
 use prost::Message as _;
 use serde::Serialize;
-use serde_json::{Map, Value};
+use serde::de::DeserializeOwned;
 
 use super::{Auth, Body, Error, Lease, RawBody, Reply, Then, TokenType, WrapInfo};
 use crate::clock::Timestamp;
@@ -80,10 +80,8 @@ fn decode_then(then: EncodedThen) -> Then {
 pub fn decode_reply(reply: proto::Reply) -> Result<Reply, Malformed> {
     let body = match reply.body {
         None => Body::Empty,
-        Some(EncodedBody::Data(bytes)) => Body::Data(object(&bytes)?),
-        Some(EncodedBody::Bare(bytes)) => {
-            Body::Bare(serde_json::from_slice(&bytes).map_err(|_| Malformed("body"))?)
-        }
+        Some(EncodedBody::Data(bytes)) => Body::Data(parse(&bytes)?),
+        Some(EncodedBody::Bare(bytes)) => Body::Bare(parse(&bytes)?),
         Some(EncodedBody::Raw(raw)) => {
             Body::Raw(RawBody { content_type: raw.content_type, bytes: raw.bytes })
         }
@@ -253,8 +251,15 @@ pub fn decode_error(error: proto::Error) -> Result<Error, Malformed> {
     })
 }
 
-fn object(bytes: &[u8]) -> Result<Map<String, Value>, Malformed> {
-    serde_json::from_slice(bytes).map_err(|_| Malformed("JSON"))
+/// JSON that an unsealed node has written, however deep: the listener that it came by has bounded that.
+///
+/// # Errors
+/// Where it is no JSON of this kind.
+pub fn parse<T: DeserializeOwned>(bytes: &[u8]) -> Result<T, Malformed> {
+    let mut reader = serde_json::Deserializer::from_slice(bytes);
+    reader.disable_recursion_limit();
+    let value = T::deserialize(&mut reader).and_then(|value| reader.end().map(|()| value));
+    value.map_err(|_| Malformed("JSON"))
 }
 
 /// Maps and values of JSON alone, which never fail.

@@ -298,8 +298,7 @@ impl Service {
             // Whoever is gone may never answer: the connection can outlive its node.
             let replaced = |role: &Role| !matches!(role, Role::Standby(Some(now)) if (now.id, now.term) == (leader.id, leader.term));
             drop(roles.wait_for(replaced).await);
-            // What acts outside is not done again: only who was asked has the answer.
-            tokio::time::sleep(if acts_outside { OUTSIDE_GRACE } else { GONE_GRACE }).await;
+            self.await_last_answers(leader, acts_outside).await;
         };
         // No answer comes before that ends.
         let isolated = async {
@@ -347,7 +346,19 @@ impl Service {
                 Try::Unseen(request)
             }
             Err(ForwardError::Unknown(_)) => Try::Again(request, Doubt::Yes),
+            Err(error @ ForwardError::TooLarge) => Try::Done(Err(Error::Failed(error.to_string()))),
             Err(error) => Try::Done(Err(Error::internal(error))),
+        }
+    }
+
+    /// Of a leader that was replaced.
+    async fn await_last_answers(&self, leader: &Leader, acts_outside: bool) {
+        let node = self.control.consensus.replicated();
+        if acts_outside {
+            // It is not done again: only who was asked has the answer.
+            tokio::time::sleep(OUTSIDE_GRACE).await;
+        } else if !node.is_some_and(|node| node.raft().has_ended(leader.term)) {
+            tokio::time::sleep(GONE_GRACE).await;
         }
     }
 

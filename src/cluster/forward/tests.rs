@@ -1,4 +1,5 @@
 use prost::Message as _;
+use serde_json::{Map, Value};
 
 use std::collections::BTreeMap;
 
@@ -195,4 +196,21 @@ fn an_error_arrives_as_it_was_given() {
     }
     let Error::Internal(source) = through(Error::internal("disk")) else { panic!() };
     assert_eq!(source.to_string(), "on the active node: disk");
+}
+
+#[test]
+fn json_passes_as_deep_as_a_listener_takes_it() {
+    let deep = (0..299).fold(Value::Null, |inner, _| Value::Array(vec![inner]));
+    let params = Map::from_iter([("a".to_owned(), deep)]);
+    let sent = Forwarded {
+        request: Request { params: params.clone(), ..Request::default() },
+        wanted: Wanted::Answer,
+        remaining: Duration::ZERO,
+        hops: 1,
+        finished: Vec::new(),
+        leader_term: 1,
+    };
+    assert_eq!(decode(encode(&sent).unwrap()).unwrap().request.params, params);
+    let answer = encode_answer(Outcome::Answered(Ok(Reply::data(params))), 1);
+    assert!(decode_answer(answer).is_ok());
 }

@@ -2,6 +2,7 @@ use std::io;
 
 use bytes::Bytes;
 use futures_util::StreamExt as _;
+use futures_util::future::join_all;
 use futures_util::stream;
 
 use super::harness::*;
@@ -79,6 +80,7 @@ async fn a_sealed_node_neither_sends_nor_takes_a_request() {
         *world.node(sealed).key.0.lock().unwrap() = key;
         world.node(sealed).cluster.close_forwarding();
         for (from, to) in [("a", "b"), ("b", "a")] {
+            exchange_has(&world, from, to, None).await;
             let answer = ask(&world, from, to, "kv/x").await;
             assert!(
                 matches!(answer, Err(ForwardError::Refused(Refusal::Sealed))),
@@ -87,7 +89,7 @@ async fn a_sealed_node_neither_sends_nor_takes_a_request() {
         }
         *world.node(sealed).key.0.lock().unwrap() = Some(1);
         for (from, to) in [("a", "b"), ("b", "a")] {
-            ask(&world, from, to, "kv/x").await.unwrap();
+            open_exchange(&world, from, to).await;
         }
     }
 }
@@ -129,4 +131,57 @@ async fn a_request_that_goes_in_circles_is_stopped() {
     asked.hops = 3;
     let answer = within(node.cluster.forward(to.raft.id(), &to.info, &asked), "").await;
     assert!(matches!(answer, Err(ForwardError::NotSent(_))), "{answer:?}");
+}
+
+/// Until so many requests wait in it; `None`: until it is closed.
+async fn exchange_has(world: &World, from: &str, to: &str, waiting: Option<usize>) {
+    let looks = async {
+        while world.node(from).cluster.exchanges.waiting(world.id(to)) != waiting {
+            tokio::task::yield_now().await;
+        }
+    };
+    within(looks, "the exchange").await;
+}
+
+async fn open_exchange(world: &World, from: &str, to: &str) {
+    ask(world, from, to, "kv/x").await.unwrap();
+    exchange_has(world, from, to, Some(0)).await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 1)]
+async fn each_of_more_requests_than_an_exchange_holds_gets_its_own_answer() {
+    let world = World::of(&["a", "b"], Options::default()).await;
+    open_exchange(&world, "b", "a").await;
+    let waits = join_all((0..exchange::REQUESTS_MAX - 50).map(|_| ask(&world, "b", "a", "wait")));
+    let paths: Vec<_> = (0..200).map(|number| number.to_string()).collect();
+    let others = async {
+        exchange_has(&world, "b", "a", Some(exchange::REQUESTS_MAX - 50)).await;
+        join_all(paths.iter().map(|path| ask(&world, "b", "a", path))).await
+    };
+    let answers = tokio::select! {
+        answers = others => answers,
+        _ = waits => panic!("nobody answers them"),
+    };
+    for (path, answer) in paths.iter().zip(answers) {
+        let Ok(Outcome::Answered(Ok(reply))) = answer else { panic!("{answer:?}") };
+        assert!(matches!(reply.body, Body::Bare(told) if told == *path));
+    }
+    // Those that were given up have left.
+    exchange_has(&world, "b", "a", Some(0)).await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 1)]
+async fn a_request_that_fails_leaves_the_exchange_to_others_until_either_end_seals() {
+    let world = World::of(&["a", "b"], Options::default()).await;
+    for sealed in ["b", "a"] {
+        open_exchange(&world, "b", "a").await;
+        let others = async {
+            assert!(matches!(ask(&world, "b", "a", "panic").await, Err(ForwardError::Unknown(_))));
+            assert!(matches!(ask(&world, "b", "a", "large").await, Err(ForwardError::TooLarge)));
+            exchange_has(&world, "b", "a", Some(1)).await;
+            world.node(sealed).cluster.close_forwarding();
+        };
+        let (answer, ()) = tokio::join!(ask(&world, "b", "a", "wait"), others);
+        assert!(matches!(answer, Err(ForwardError::Unknown(why)) if why.contains("has ended")));
+    }
 }

@@ -163,6 +163,8 @@ impl ForwardHandler for Echo {
         Box::pin(async move {
             match forwarded.request.path.as_str() {
                 "wait" => std::future::pending().await,
+                "panic" => panic!("as asked for"),
+                "large" => Outcome::Answered(Err(Error::BadRequest("a".repeat(MESSAGE_BYTES_MAX)))),
                 "standby" => Outcome::NotActive,
                 path => {
                     let body = Body::Bare(path.into());

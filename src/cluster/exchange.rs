@@ -1,0 +1,219 @@
+//! Many forwarded requests in one call that stays open. A call for each costs more than most requests
+//! do; here those that are ready together also share a record of TLS and a system call.
+//!
+//! **Invariant:** an exchange is a short cut and nothing else. What cannot take it at once gets a call of
+//! its own, which also finds out why a node cannot be reached.
+
+use std::collections::BTreeMap;
+use std::panic::AssertUnwindSafe;
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+
+use futures_util::stream::{self, BoxStream};
+use futures_util::{FutureExt as _, Stream, StreamExt as _};
+use prost::Message as _;
+use tokio::runtime::Handle;
+use tokio::sync::{mpsc, oneshot};
+use tokio::task::JoinHandle;
+use tonic::transport::Channel;
+use tonic::{Status, Streaming};
+
+use crate::proto::forward::forward_client::ForwardClient;
+use crate::proto::forward::{Answer, Operation, Request, TaggedAnswer, TaggedRequest};
+use crate::raft::MESSAGE_BYTES_MAX;
+
+/// The sending ends, one for each node.
+#[derive(Default)]
+pub(super) struct Exchanges(Mutex<BTreeMap<u64, Exchange>>);
+
+struct Exchange {
+    call: Arc<Mutex<Call>>,
+    task: JoinHandle<()>,
+}
+
+#[derive(Default)]
+struct Call {
+    /// While it is open.
+    requests: Option<mpsc::Sender<TaggedRequest>>,
+    last_tag: u64,
+    waiting: BTreeMap<u64, oneshot::Sender<TaggedAnswer>>,
+}
+
+/// A request that is on its way.
+pub(super) struct Sent {
+    call: Arc<Mutex<Call>>,
+    tag: u64,
+    answer: oneshot::Receiver<TaggedAnswer>,
+}
+
+impl Exchanges {
+    /// For later requests, where none is open or being opened.
+    pub(super) fn open(&self, node: u64, client: ForwardClient<Channel>) {
+        let mut all = lock(&self.0);
+        if all.get(&node).is_none_or(|exchange| exchange.task.is_finished()) {
+            let call = Arc::default();
+            let task = Handle::current().spawn(Running(Arc::clone(&call)).run(client));
+            all.insert(node, Exchange { call, task });
+        }
+    }
+
+    /// # Errors
+    /// The request, not sent: no exchange is open, it is full, or others would wait behind this one.
+    pub(super) fn send(&self, node: u64, request: Request) -> Result<Sent, Box<Request>> {
+        let shared = lock(&self.0).get(&node).map(|exchange| Arc::clone(&exchange.call));
+        let Some(shared) = shared.filter(|_| is_short(&request)) else {
+            return Err(request.into());
+        };
+        let mut call = lock(&shared);
+        let requests = call.requests.clone().filter(|_| call.waiting.len() < REQUESTS_MAX);
+        let Some(room) = requests.and_then(|requests| requests.try_reserve_owned().ok()) else {
+            return Err(request.into());
+        };
+        call.last_tag += 1;
+        let (tag, (sender, answer)) = (call.last_tag, oneshot::channel());
+        call.waiting.insert(tag, sender);
+        drop(call);
+        room.send(TaggedRequest { tag, request: Some(request) });
+        Ok(Sent { call: shared, tag, answer })
+    }
+
+    pub(super) fn close(&self, node: u64) {
+        lock(&self.0).remove(&node);
+    }
+
+    pub(super) fn close_all(&self) {
+        lock(&self.0).clear();
+    }
+
+    /// Requests that wait for that node's answer; `None` where no exchange with it is open.
+    #[cfg(test)]
+    pub(super) fn waiting(&self, node: u64) -> Option<usize> {
+        let all = lock(&self.0);
+        let call = lock(&all.get(&node)?.call);
+        call.requests.is_some().then(|| call.waiting.len())
+    }
+}
+
+/// As its answer will be, as far as can be told.
+fn is_short(request: &Request) -> bool {
+    request.encoded_len() <= REQUEST_BYTES_MAX
+        && !matches!(request.operation(), Operation::List | Operation::Scan)
+}
+
+impl Drop for Exchange {
+    fn drop(&mut self) {
+        self.task.abort();
+    }
+}
+
+impl Sent {
+    /// # Errors
+    /// As a call of its own would have failed. Why the exchange has ended says nothing of this request:
+    /// it may have taken effect.
+    pub(super) async fn answer(mut self) -> Result<Answer, Status> {
+        let ended = |_| Status::unavailable("the connection has ended");
+        let TaggedAnswer { answer, code, message, .. } = (&mut self.answer).await.map_err(ended)?;
+        answer.ok_or_else(|| Status::new(code.into(), message))
+    }
+}
+
+impl Drop for Sent {
+    fn drop(&mut self) {
+        lock(&self.call).waiting.remove(&self.tag);
+    }
+}
+
+/// However it ends, nobody waits for it any more.
+struct Running(Arc<Mutex<Call>>);
+
+impl Running {
+    async fn run(self, mut client: ForwardClient<Channel>) {
+        let (requests, queue) = mpsc::channel(REQUESTS_MAX);
+        let Ok(opened) = client.exchange(gathered(queue)).await else { return };
+        let mut answers = opened.into_inner();
+        lock(&self.0).requests = Some(requests);
+        while let Ok(Some(answer)) = answers.message().await {
+            let sender = lock(&self.0).waiting.remove(&answer.tag);
+            if let Some(sender) = sender {
+                // Whoever has gone does not want to know.
+                drop(sender.send(answer));
+            }
+        }
+    }
+}
+
+impl Drop for Running {
+    fn drop(&mut self) {
+        *lock(&self.0) = Call::default();
+    }
+}
+
+pub(super) type Answers = BoxStream<'static, Result<TaggedAnswer, Status>>;
+
+/// The receiving end. Each request runs in a task of its own, which outlives the call.
+pub(super) fn serve<F>(
+    mut requests: Streaming<TaggedRequest>,
+    runtime: &Handle,
+    handle: impl Fn(Request) -> F + Send + 'static,
+) -> Answers
+where
+    F: Future<Output = Result<Answer, Status>> + Send + 'static,
+{
+    let (answers, queue) = mpsc::channel(AT_WORK_MAX);
+    runtime.spawn(async move {
+        while let Ok(Some(TaggedRequest { tag, request })) = requests.message().await
+            && let Ok(room) = answers.clone().reserve_owned().await
+        {
+            let handling = AssertUnwindSafe(handle(request.unwrap_or_default())).catch_unwind();
+            Handle::current().spawn(async move {
+                room.send(tagged(tag, handling.await.unwrap_or_else(|_| Err(broke_off()))));
+            });
+        }
+    });
+    gathered(queue).map(Ok).boxed()
+}
+
+/// Of a request whose handling has panicked.
+pub(super) fn broke_off() -> Status {
+    Status::aborted("the request broke off")
+}
+
+fn tagged(tag: u64, outcome: Result<Answer, Status>) -> TaggedAnswer {
+    let bare = TaggedAnswer { tag, ..TaggedAnswer::default() };
+    let whole = match outcome {
+        Ok(answer) => TaggedAnswer { answer: Some(answer), ..bare },
+        Err(status) => {
+            TaggedAnswer { code: status.code().into(), message: status.message().into(), ..bare }
+        }
+    };
+    // It would end the call, for all others too.
+    if whole.encoded_len() > MESSAGE_BYTES_MAX {
+        return tagged(tag, Err(Status::out_of_range("the answer is too large")));
+    }
+    whole
+}
+
+/// What comes to an empty queue waits for the tasks that are ready to run: tonic sends together what it
+/// is given without a pause.
+fn gathered<T: Send>(queue: mpsc::Receiver<T>) -> impl Stream<Item = T> + Send {
+    stream::unfold(queue, |mut queue| async move {
+        let was_empty = queue.is_empty();
+        let next = queue.recv().await?;
+        if was_empty {
+            tokio::task::yield_now().await;
+        }
+        Some((next, queue))
+    })
+}
+
+fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
+    mutex.lock().unwrap_or_else(PoisonError::into_inner)
+}
+
+/// That wait for an answer in one exchange.
+pub(super) const REQUESTS_MAX: usize = 1024;
+
+/// At its other end, where those run on too that were given up.
+const AT_WORK_MAX: usize = 2 * REQUESTS_MAX;
+
+/// Beside sending more, a call costs little.
+const REQUEST_BYTES_MAX: usize = 64 << 10;
