@@ -188,7 +188,7 @@ fn first_conflict(view: &dyn View, batch: &SealedBatch) -> Result<Option<Contest
 
 /// What was read is as it was then, or the batch were refused.
 fn exists(view: &dyn View, batch: &SealedBatch, key: &StoredKey) -> Result<bool, ViewError> {
-    match batch.reads.iter().find(|(read, _)| read == key) {
+    match batch.reads.iter().take(READS_SEARCHED_MAX).find(|(read, _)| read == key) {
         Some((_, seen)) => Ok(*seen != Revision::ABSENT),
         None => Ok(view.get(key)?.is_some()),
     }
@@ -212,6 +212,9 @@ fn count(
     effects.directories.insert(directory, after);
     Ok(())
 }
+
+/// For each write: to search more costs more than a look-up, and for a large batch by the square.
+const READS_SEARCHED_MAX: usize = 64;
 
 #[cfg(test)]
 mod tests;

@@ -238,6 +238,8 @@ const NUMBERED_WINDOW: Duration = Duration::from_secs(120);
 /// ahead.
 pub const PROXIED_WINDOW: Duration = Duration::from_secs(30);
 
+// These bounds decide what an entry does: nodes with other ones would part. A change needs a feature level.
+
 /// Of one origin.
 const ORIGIN_COUNT_MAX: usize = 4096;
 const ORIGIN_BYTES_MAX: usize = 16 << 20;

@@ -93,6 +93,12 @@ impl Files {
         self.state().spare.is_some()
     }
 
+    /// Whether [`Self::tend`] has anything to do.
+    pub(super) fn need_care(&self) -> bool {
+        let state = self.state();
+        state.spare.is_none() || !state.condemned.is_empty()
+    }
+
     /// Makes the file a segment, durably. Its header and first batch are on disk already: a
     /// segment without them is damaged, not unfinished.
     pub(super) fn enlist(&self, spare: Spare, number: u64) -> Result<Arc<dyn File>, Error> {
@@ -180,9 +186,11 @@ impl Files {
             let rest = usize::try_from(bytes - offset).unwrap_or(usize::MAX);
             let chunk = zeros.get(..rest.min(zeros.len())).unwrap_or(&zeros);
             file.pwrite(chunk, offset).map_err(Error::io("write", path))?;
-            // In small steps: the writer's own syncs would have to wait for one large one.
-            file.fdatasync().map_err(Error::io("sync", path))?;
             offset += chunk.len() as u64;
+            // In small steps: the writer's own syncs would have to wait for one large one.
+            if offset.is_multiple_of(FILL_SYNC_BYTES) || offset == bytes {
+                file.fdatasync().map_err(Error::io("sync", path))?;
+            }
         }
         Ok(file)
     }
@@ -214,5 +222,8 @@ pub(super) fn segment_path(folder: &Path, number: u64) -> PathBuf {
 const SEGMENT: &str = ".log";
 const SPARE: &str = "spare-";
 const UNFINISHED: &str = "unfinished";
-/// Zeros that are written and synced at once.
-const FILL_BYTES: usize = 4 << 20;
+/// Zeros that are written at once. Linux caches a file in pieces as large as it was written in, and goes
+/// through all blocks of a piece for each later write to it.
+const FILL_BYTES: usize = 32 << 10;
+/// Zeros that are synced at once.
+const FILL_SYNC_BYTES: u64 = 4 << 20;

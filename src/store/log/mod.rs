@@ -53,7 +53,7 @@ pub struct Options {
 
 impl Default for Options {
     fn default() -> Self {
-        Self { segment_bytes: 64 << 20, cache_bytes_max: 64 << 20, queue_bytes_max: 128 << 20 }
+        Self { segment_bytes: 64 << 20, cache_bytes_max: 8 << 20, queue_bytes_max: 128 << 20 }
     }
 }
 
@@ -268,7 +268,10 @@ impl Core {
             return Err(Error::Stopped("it was closed".to_owned()));
         }
         change(&mut queue)?;
-        if queue.has_work() {
+        let has_work = queue.has_work();
+        // Else the writer would wake only to wait for the lock.
+        drop(queue);
+        if has_work {
             self.work.notify_one();
         }
         Ok(())
@@ -276,7 +279,7 @@ impl Core {
 
     /// Writes what waits; `false` where the log is closed or has stopped.
     fn step(&self) -> bool {
-        let mut commands = {
+        let (was_full, mut commands) = {
             let idle = |queue: &mut Queue| !queue.has_work() && !queue.closing;
             let waited = self.work.wait_timeout_while(self.queue(), MARK_PERIOD, idle);
             let (mut queue, waited) = waited.unwrap_or_else(PoisonError::into_inner);
@@ -287,15 +290,19 @@ impl Core {
                 drop(queue);
                 return self.mark();
             }
-            queue.take()
+            (queue.bytes >= self.options.queue_bytes_max, queue.take())
         };
-        self.room.notify_all();
+        if was_full {
+            self.room.notify_all();
+        }
         if commands.is_empty() {
             self.mark();
             return false;
         }
         let written = self.writer().write(&mut commands, &|flushed| self.on_flushed(flushed));
-        self.care.notify_one();
+        if self.files.need_care() {
+            self.care.notify_one();
+        }
         self.went_well(&written)
     }
 
@@ -456,7 +463,7 @@ impl Threads {
                 if queue.closing || queue.failure.is_some() {
                     return;
                 }
-                // Woken after each batch; by time, so that a disk that was full is tried again.
+                // Woken by the writer; by time, so that a disk that was full is tried again.
                 drop(core.care.wait_timeout(queue, CARE_PERIOD));
             }
         })?;

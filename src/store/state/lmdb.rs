@@ -104,3 +104,6 @@ fn failed(error: heed::Error) -> Error {
 const READERS_MAX: u32 = 2048;
 /// The map's size is a multiple of every page size there is.
 const MAP_STEP: u64 = 1 << 20;
+
+#[cfg(test)]
+mod tests;
