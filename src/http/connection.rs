@@ -132,6 +132,7 @@ async fn serve<I: Read + Write + Send + Unpin + 'static>(
     let builder = builder(settings.header_bytes_max);
     let mut connection = pin!(builder.serve_connection(stream, answer));
     let mut closing = false;
+    let shortest = settings.header_timeout.into_iter().chain(settings.idle_timeout).min();
     loop {
         let deadline = activity.deadline(settings.header_timeout, settings.idle_timeout);
         let until = match deadline {
@@ -140,6 +141,9 @@ async fn serve<I: Read + Write + Send + Unpin + 'static>(
             Deadline::Idle(until) => Some(until),
             Deadline::None => None,
         };
+        // No deadline that begins meanwhile ends before the shortest time is over: so requests need not
+        // tell of themselves, and set no timer.
+        let look = until.into_iter().chain(shortest.map(|time| Instant::now() + time)).min();
         tokio::select! {
             // What has come is read before its time is judged: the processor may have been elsewhere.
             biased;
@@ -149,7 +153,8 @@ async fn serve<I: Read + Write + Send + Unpin + 'static>(
                 }
                 return;
             }
-            () = reached(until) => match deadline {
+            () = reached(look) => match deadline {
+                _ if look != until => {}
                 // What has come since moves it.
                 _ if deadline != activity.deadline(settings.header_timeout, settings.idle_timeout) => {}
                 Deadline::Idle(_) if !closing => {
@@ -158,7 +163,6 @@ async fn serve<I: Read + Write + Send + Unpin + 'static>(
                 }
                 _ => return,
             },
-            () = activity.changed() => {}
             changed = phase.changed() => {
                 if changed.is_err() || *phase.borrow_and_update() != Phase::Serve {
                     connection.as_mut().graceful_shutdown();

@@ -256,13 +256,17 @@ fn status(code: u16) -> StatusCode {
 }
 
 fn to_bytes(value: &impl Serialize, newline: Newline) -> Bytes {
+    let mut text = Vec::with_capacity(USUAL_BYTES);
     // What has text for names can always be written.
-    let mut text = serde_json::to_vec(value).unwrap_or_default();
+    drop(serde_json::to_writer(&mut text, value));
     if newline == Newline::With {
         text.push(b'\n');
     }
     Bytes::from(text)
 }
+
+/// Most answers fit: each time that a buffer grows it is copied, and the old one wiped.
+const USUAL_BYTES: usize = 2048;
 
 const JSON: HeaderValue = HeaderValue::from_static("application/json");
 

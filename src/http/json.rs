@@ -35,13 +35,7 @@ pub(super) fn weigh(body: &[u8], limits: JsonLimits) -> Result<usize, Error> {
         match byte {
             b'"' => {
                 strings += 1;
-                while let Some(inner) = bytes.next() {
-                    match inner {
-                        b'\\' => drop(bytes.next()),
-                        b'"' => break,
-                        _ => {}
-                    }
-                }
+                bytes = after_string(bytes.as_slice()).iter();
             }
             b'{' | b'[' => {
                 depth += 1;
@@ -62,6 +56,17 @@ pub(super) fn weigh(body: &[u8], limits: JsonLimits) -> Result<usize, Error> {
         }
     }
     Ok(members * MEMBER_BYTES + strings * STRING_BYTES)
+}
+
+/// What follows the string that `rest` is in.
+fn after_string(mut rest: &[u8]) -> &[u8] {
+    while let Some(at) = memchr::memchr2(b'"', b'\\', rest) {
+        match rest.split_at(at).1 {
+            [b'"', after @ ..] => return after,
+            escape => rest = escape.get(2..).unwrap_or_default(),
+        }
+    }
+    &[]
 }
 
 fn failed(text: &str) -> Error {

@@ -10,13 +10,13 @@ use std::task::{Context, Poll, ready};
 use std::time::Duration;
 
 use tokio::io::{AsyncRead, AsyncReadExt as _, AsyncWrite, ReadBuf};
-use tokio::sync::Notify;
 use tokio::time::{Instant, Sleep, sleep};
 
 /// What a connection is doing, seen by whoever watches over it.
 pub(super) struct Activity {
     state: Mutex<State>,
-    changed: Notify,
+    /// Kept, because looking it up costs more than using it.
+    in_flight: metrics::Gauge,
 }
 
 struct State {
@@ -49,7 +49,10 @@ impl Activity {
             multiplexed: false,
             is_cut_off: false,
         };
-        Arc::new(Self { state: Mutex::new(state), changed: Notify::new() })
+        Arc::new(Self {
+            state: Mutex::new(state),
+            in_flight: metrics::gauge!("core.in_flight_requests"),
+        })
     }
 
     /// A handshake is over. What it has read is taken for no head; where the beginning of one came with
@@ -68,7 +71,7 @@ impl Activity {
         let mut state = self.state();
         state.in_flight += 1;
         state.head_since = None;
-        metrics::gauge!("core.in_flight_requests").increment(1.0);
+        self.in_flight.increment(1.0);
         InFlight(Arc::clone(self))
     }
 
@@ -88,17 +91,10 @@ impl Activity {
         }
     }
 
-    /// Returns when a request has ended since the last call.
-    pub(super) async fn changed(&self) {
-        self.changed.notified().await;
-    }
-
     fn received(&self) {
         let mut state = self.state();
         if state.in_flight == 0 && state.head_since.is_none() && !state.multiplexed {
             state.head_since = Some(Instant::now());
-            drop(state);
-            self.changed.notify_one();
         }
     }
 
@@ -119,12 +115,10 @@ impl InFlight {
 
 impl Drop for InFlight {
     fn drop(&mut self) {
-        metrics::gauge!("core.in_flight_requests").decrement(1.0);
+        self.0.in_flight.decrement(1.0);
         let mut state = self.0.state();
         state.in_flight = state.in_flight.saturating_sub(1);
         state.idle_since = Instant::now();
-        drop(state);
-        self.0.changed.notify_one();
     }
 }
 
