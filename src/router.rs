@@ -1,6 +1,6 @@
 //! Which mount answers a path: the longest prefix wins, and mounts do not nest.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex, PoisonError};
 
 use crate::framework::{Found, Mount};
@@ -34,7 +34,7 @@ struct Opened {
 }
 
 /// By a namespace's home.
-type Paths = BTreeMap<(String, Table), (Revision, Arc<Vec<String>>)>;
+type Paths = BTreeMap<(String, Table), (Revision, Arc<BTreeSet<String>>)>;
 
 /// A mount, and the path within it.
 #[derive(Clone)]
@@ -125,16 +125,20 @@ impl Router {
         path: &str,
     ) -> Result<Option<Arc<MountEntry>>, Error> {
         let paths = self.paths(txn, home, table)?;
-        let slashed = format!("{path}/");
-        let found =
-            paths.iter().find(|mount| path.starts_with(mount.as_str()) || slashed == **mount);
-        match found {
+        let slashed = [path, "/"].concat();
+        // Longest first, at a cost that does not grow with the number of mounts.
+        match slashed.rmatch_indices('/').find_map(|(at, _)| paths.get(slashed.get(..=at)?)) {
             Some(mount) => txn.scope(&place_of(home)).get_shared(&table.key(mount)),
             None => Ok(None),
         }
     }
 
-    fn paths(&self, txn: &mut Txn, home: &str, table: Table) -> Result<Arc<Vec<String>>, Error> {
+    fn paths(
+        &self,
+        txn: &mut Txn,
+        home: &str,
+        table: Table,
+    ) -> Result<Arc<BTreeSet<String>>, Error> {
         let place = place_of(home);
         let mut scope = txn.scope(&place);
         let revision = scope.directory_revision(table.directory())?;
@@ -146,9 +150,7 @@ impl Router {
             return Ok(paths);
         }
         let names = scope.peek_names(table.directory())?;
-        let mut paths: Vec<String> = names.iter().map(|name| Table::path_of(name)).collect();
-        // Longest first: the first that fits is the one.
-        paths.sort_by_key(|path| std::cmp::Reverse(path.len()));
+        let paths: BTreeSet<String> = names.iter().map(|name| Table::path_of(name)).collect();
         let paths = Arc::new(paths);
         // What is mounted no more would be kept for ever.
         self.lock_opened()

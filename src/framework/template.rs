@@ -35,6 +35,10 @@ impl Template {
 
     /// A trailing slash matters to what remains only: `data/{path...}` captures it.
     pub fn captures(&self, path: &str) -> Option<Map<String, Value>> {
+        // Most routes of a table end here.
+        if matches!(self.0.first(), Some(Segment::Literal(first)) if !path.starts_with(first)) {
+            return None;
+        }
         let mut rest = Some(path);
         let mut captures = Map::new();
         for (at, segment) in self.0.iter().enumerate() {

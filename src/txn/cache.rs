@@ -14,12 +14,21 @@ use crate::record::Revision;
 pub struct RecordCache(Mutex<Records>);
 
 struct Records {
-    by_key: LruCache<Key, (Revision, Cached), RandomState>,
+    by_key: LruCache<Key, Parsed, RandomState>,
+    /// What all of these take.
+    parsed_bytes: usize,
     by_directory: LruCache<String, (Revision, Arc<[String]>), RandomState>,
     /// What the names of all directories take.
     names_bytes: usize,
     /// Raised by every clearing: what a transaction of before it has parsed is not kept.
     generation: u64,
+}
+
+struct Parsed {
+    revision: Revision,
+    value: Cached,
+    /// In memory, roughly.
+    bytes: usize,
 }
 
 type Cached = Arc<dyn Any + Send + Sync>;
@@ -42,21 +51,33 @@ impl RecordCache {
     ) -> Option<Arc<T>> {
         let value = {
             let mut records = self.lock();
-            let (cached_at, value) = records.by_key.get(key)?;
-            (*cached_at == revision).then(|| value.clone())?
+            let parsed = records.by_key.get(key)?;
+            (parsed.revision == revision).then(|| parsed.value.clone())?
         };
         value.downcast().ok()
     }
 
     /// Keeps a value, unless all was dropped since `generation` was asked for.
-    pub(super) fn insert(&self, generation: u64, key: Key, revision: Revision, value: Cached) {
+    pub(super) fn insert(
+        &self,
+        generation: u64,
+        key: Key,
+        revision: Revision,
+        value: Cached,
+        stored_bytes: usize,
+    ) {
+        let bytes = PARSED_BYTES_MIN + key.path().len() + stored_bytes * 2;
         let mut records = self.lock();
         if records.generation != generation {
             return;
         }
-        records.by_key.put(key, (revision, value));
-        if records.by_key.len() > RECORDS_MAX {
-            records.by_key.pop_lru();
+        records.parsed_bytes += bytes;
+        let replaced = records.by_key.put(key, Parsed { revision, value, bytes });
+        records.parsed_bytes -= replaced.map_or(0, |parsed| parsed.bytes);
+        while records.parsed_bytes > PARSED_BYTES_MAX
+            && let Some((_, oldest)) = records.by_key.pop_lru()
+        {
+            records.parsed_bytes -= oldest.bytes;
         }
     }
 
@@ -107,6 +128,7 @@ impl Default for Records {
         Self {
             by_key: LruCache::unbounded_with_hasher(RandomState::new()),
             by_directory: LruCache::unbounded_with_hasher(RandomState::new()),
+            parsed_bytes: 0,
             names_bytes: 0,
             generation: 0,
         }
@@ -118,8 +140,11 @@ fn bytes_of(names: &[String]) -> usize {
     names.iter().map(|name| size_of::<String>() + name.len()).sum()
 }
 
-/// As many as Vault's `cache_size` may hold by default.
-const RECORDS_MAX: usize = 131_072;
+/// Of all records: some 80,000 tokens.
+const PARSED_BYTES_MAX: usize = 128 << 20;
+
+/// Of one, beside its name and what it holds.
+const PARSED_BYTES_MIN: usize = 256;
 
 /// Of all directories: a million names of eight letters.
 const NAMES_BYTES_MAX: usize = 32 << 20;

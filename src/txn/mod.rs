@@ -358,7 +358,13 @@ impl Txn {
             return Ok(None);
         };
         let value = Arc::new(decode::<T>(&bytes)?);
-        self.cache.insert(self.generation, key, stored.revision, value.clone());
+        self.cache.insert(
+            self.generation,
+            key,
+            stored.revision,
+            value.clone(),
+            bytes.expose().len(),
+        );
         Ok(Some(value))
     }
 

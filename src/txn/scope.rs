@@ -383,9 +383,12 @@ pub struct Page {
 /// # Errors
 /// [`Error::BadRequest`], with the path.
 pub fn check_path(path: &str) -> Result<(), Error> {
-    let strange = |segment: &str| matches!(segment, "." | "..");
-    if path.split('/').any(strange) || path.starts_with('/') || path.contains("//") {
+    let strange = |segment: &[u8]| matches!(segment, b"/" | b"." | b"./" | b".." | b"../");
+    if path.as_bytes().split_inclusive(|byte| *byte == b'/').any(strange) {
         return Err(Error::BadRequest(format!("path leaves its mount: {path:?}")));
     }
     Ok(())
 }
+
+#[cfg(test)]
+mod tests;

@@ -40,9 +40,9 @@ impl Item {
             return Ok(None);
         };
         // Some clients break lines.
-        let text: String = text.chars().filter(|letter| !matches!(letter, '\n' | '\r')).collect();
         BASE64
-            .decode(text)
+            .decode(text.as_bytes())
+            .or_else(|_| BASE64.decode(text.replace(['\n', '\r'], "")))
             .map(Some)
             .map_err(|error| Error::BadRequest(format!("failed to base64-decode {name}: {error}")))
     }

@@ -57,14 +57,14 @@ impl<T> Index<T> {
         best.offer(Shape::Prefix, longest_prefix(&self.prefix, path));
         self.walk(path, |stems, segment, last| {
             for stem in stems {
-                let longer = format!("{stem}{segment}");
+                let longer = [stem, segment].concat();
                 let prefix = longest_prefix(&self.segments_prefix, &longer);
                 // A shorter one was found at an earlier segment.
                 let prefix = prefix.filter(|(text, _)| text.len() >= stem.len());
                 best.offer(Shape::SegmentsPrefix, prefix);
                 if last {
                     best.offer(Shape::Segments, self.segments.get_key_value(&longer));
-                    let any = self.segments.get_key_value(&format!("{stem}+"));
+                    let any = self.segments.get_key_value(&[stem, "+"].concat());
                     best.offer(Shape::Segments, any);
                 }
             }
@@ -109,7 +109,7 @@ impl<T> Index<T> {
             stems = stems
                 .iter()
                 .flat_map(|stem| {
-                    literal.into_iter().chain(["+"]).map(move |part| format!("{stem}{part}/"))
+                    literal.into_iter().chain(["+"]).map(move |part| [stem, part, "/"].concat())
                 })
                 .collect();
         }
@@ -156,6 +156,5 @@ fn longest_prefix<'m, T>(map: &'m BTreeMap<String, T>, path: &str) -> Option<(&'
 /// Values of the keys that start so.
 fn below<'m, T>(map: &'m BTreeMap<String, T>, start: &str) -> impl Iterator<Item = &'m T> {
     let range = (Bound::Included(start), Bound::Unbounded);
-    let start = start.to_owned();
-    map.range::<str, _>(range).take_while(move |(key, _)| key.starts_with(&start)).map(|(_, v)| v)
+    map.range::<str, _>(range).take_while(move |(key, _)| key.starts_with(start)).map(|(_, v)| v)
 }

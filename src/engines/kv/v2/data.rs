@@ -101,7 +101,7 @@ fn version(
     path: &str,
     which: Which,
 ) -> Result<(Option<Value>, Map<String, Value>), Error> {
-    let secret = Secret::load(&mut call.storage, path)?.ok_or(Error::NotFound)?;
+    let secret = Secret::load_shared(&mut call.storage, path)?.ok_or(Error::NotFound)?;
     let number = which.number(&secret)?;
     let version = secret.versions.get(&number).ok_or(Error::NotFound)?;
     let metadata = secret.shown(number).ok_or(Error::NotFound)?;

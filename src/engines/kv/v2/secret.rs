@@ -1,4 +1,5 @@
 use std::collections::BTreeMap;
+use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value, json};
@@ -53,6 +54,22 @@ impl Secret {
         if let Some(secret) = mount.get(&metadata_key(path))? {
             return Ok(Some(secret));
         }
+        Self::load_unversioned(mount, path)
+    }
+
+    /// As [`Self::load`], decrypted and parsed only where it has changed.
+    pub(super) fn load_shared(
+        mount: &mut Scope<'_>,
+        path: &str,
+    ) -> Result<Option<Arc<Self>>, Error> {
+        match mount.get_shared(&metadata_key(path))? {
+            None => Ok(Self::load_unversioned(mount, path)?.map(Arc::new)),
+            found => Ok(found),
+        }
+    }
+
+    /// What is still in version 1's place.
+    fn load_unversioned(mount: &mut Scope<'_>, path: &str) -> Result<Option<Self>, Error> {
         let Some(upgraded) = mount.get_shared::<Timestamp>(UPGRADED)? else {
             return Ok(None);
         };
