@@ -177,6 +177,11 @@ fn data(path: &Path, holder: Option<u32>) -> Vec<Check> {
     let log = path.join("log");
     let owner = std::fs::read_to_string(log.join("owner")).ok();
     let owner = owner.and_then(|text| text.trim().parse::<u64>().ok());
+    if owner.is_none() && matches!(node, Some((_, Some(_)))) {
+        let text = "The log is missing, though the node belongs to a cluster: is its disk mounted?";
+        parts.push(Check::fail("Check Log", text, advice));
+        return parts;
+    }
     let of_folder = node.map(|(id, _)| id);
     if let Some(owner) = owner
         && of_folder != Some(owner)

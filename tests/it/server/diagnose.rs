@@ -165,6 +165,11 @@ fn a_folder_with_data_is_read_while_its_server_runs_and_after_and_nothing_change
     assert_eq!(found(&tree, "Check Sync Latency")["children"], Value::Null);
     assert_eq!(listing(&data), before, "diagnose has changed something");
 
+    fs::rename(data.join("log"), data.join("away")).unwrap();
+    let (_, tree) = diagnosed(&path, &[]);
+    assert_eq!(found(&tree, "Check Log")["status"], "fail", "it would not start without its log");
+    fs::rename(data.join("away"), data.join("log")).unwrap();
+
     // Files of two nodes, and a folder that others get into.
     fs::write(data.join("log/owner"), "7\n").unwrap();
     fs::set_permissions(&data, fs::Permissions::from_mode(0o755)).unwrap();
