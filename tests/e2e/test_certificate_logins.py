@@ -3,6 +3,7 @@ hvac, with certificates that openssl made."""
 
 import json
 import subprocess
+import time
 
 import harness
 from harness import Case, Client
@@ -54,6 +55,11 @@ class CertificateLogins(Case):
         self.assertEqual(done.returncode, 0, done.stderr)
         body, status = done.stdout.rsplit("\n", 1)
         return int(status), json.loads(body)
+
+    def test_a_metric_tells_when_the_listeners_certificate_ends(self):
+        text = self.expect(self.cluster.active().read("sys/metrics?format=prometheus"), 200).body.decode()
+        [line] = [line for line in text.splitlines() if line.startswith("vault_listener_cert_not_after_seconds")]
+        self.assertAlmostEqual(float(line.split()[-1]), time.time() + 24 * 3600, delta=3600)
 
     def test_every_node_knows_who_connects_to_it(self):
         for node in self.cluster.nodes:

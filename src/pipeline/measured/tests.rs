@@ -41,3 +41,15 @@ fn only_the_first_mounts_have_labels_of_their_own() {
     }
     assert!(!text.contains("more/"), "{text}");
 }
+
+#[test]
+fn only_the_first_routes_are_timed_by_themselves() {
+    let recorder = metrics_exporter_prometheus::PrometheusBuilder::new().build_recorder();
+    let _counts = metrics::set_default_local_recorder(&recorder);
+    let measured = Measured::default();
+    for number in 0..=ROUTES_MAX {
+        let mount = Some(mount(&format!("m{number}/"), "a").into());
+        measured.request(&Known { mount, ..Known::default() }, Duration::ZERO);
+    }
+    assert_eq!(recorder.handle().render().matches("# TYPE route_").count(), ROUTES_MAX);
+}

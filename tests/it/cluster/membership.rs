@@ -345,3 +345,14 @@ async fn node_whose_program_is_too_old_for_what_its_cluster_writes_says_so() {
     })
     .await;
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_last_voter_cannot_be_removed() {
+    let ([a, _b, _c], _, root) = three().await;
+    let remove =
+        |name| a.write("sys/storage/raft/remove-peer", &root, json!({ "server_id": name }));
+    remove("b").await.unwrap();
+    remove("c").await.unwrap();
+    assert!(matches!(remove("a").await, Err(Error::BadRequest(why)) if why.contains("last voter")));
+    assert_eq!(a.names().len(), 1);
+}

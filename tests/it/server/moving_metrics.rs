@@ -123,6 +123,7 @@ fn requests_tokens_leases_and_the_barrier_are_told_of_by_the_active_node() {
     node.shows(
         "gauge",
         r#"raft_log_disk_bytes snapshot_last_verified_timestamp_seconds
+        snapshot_last_success_timestamp_seconds
         core.locked_users{namespace="root",mount_accessor="auth_userpass_
         expire.leases.by_expiration{namespace="root",expiring="20
         secret.kv.count{namespace="root",mount_point="kv/"}
