@@ -33,6 +33,9 @@ pub(crate) struct Arguments {
     /// Measures a cluster of ours too that holds so many secrets and so many leases.
     #[arg(long, default_value_t = 0)]
     filled: u64,
+    /// The ways in which leaders go.
+    #[arg(long, value_delimiter = ',', value_enum, default_value = "leader,terminate,step-down")]
+    faults: Vec<Fault>,
 }
 
 struct Wanted<'a> {
@@ -178,7 +181,7 @@ pub(crate) async fn run(arguments: &Arguments, ours: &Path, folder: &Path) -> Re
     let ours = all.iter().filter(|wanted| wanted.product == Product::Strongroom).count();
     let mut random = Random::new(1);
     for round in 0..arguments.rounds {
-        for fault in [Fault::Leader, Fault::Terminate, Fault::StepDown] {
+        for fault in arguments.faults.iter().copied() {
             let theirs = if round % 3 == 0 { sides.len() } else { ours };
             for turn in 0..theirs {
                 // In turn each is first: what another's nodes do after their start is no part of it.

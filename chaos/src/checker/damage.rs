@@ -37,18 +37,24 @@ pub(crate) async fn is_refused(node: &Node) -> Result<(), String> {
         let started = node.start().await;
         node.kill().await?;
         fs::write(&path, whole).map_err(text)?;
-        return match started {
-            Err(_) if node.end_of_log().contains("damaged") => Ok(()),
-            Err(error) => {
-                Err(format!("{} does not say that its log is damaged: {error}", node.name))
-            }
-            Ok(()) => Err(format!("{} starts with a log that is damaged", node.name)),
-        };
+        return judge(&node.name, started, &node.end_of_log());
     }
     Err(format!("{}: its log is not where it is looked for", node.name))
+}
+
+/// Of a start with a damaged log, and what the node has `said`.
+fn judge(name: &str, started: Result<(), String>, said: &str) -> Result<(), String> {
+    match started {
+        Err(_) if said.contains("damaged") => Ok(()),
+        Err(error) => Err(format!("{name} does not say that its log is damaged: {error}")),
+        Ok(()) => Err(format!("{name} starts with a log that is damaged")),
+    }
 }
 
 /// Bytes of an entry that no other has.
 const UNIQUE: usize = 64;
 
 const ENTRIES_MIN: usize = 100;
+
+#[cfg(test)]
+mod tests;
