@@ -1,9 +1,11 @@
 //! What the same work costs the more there is.
 
+use futures_util::future::join_all;
+use hyper::Method;
 use serde_json::{Value, json};
 
 use crate::figure::{self, Line};
-use crate::nodes::Cluster;
+use crate::nodes::{Cluster, Node, wait};
 use crate::offer;
 use crate::options::{Growth, Options};
 use crate::table;
@@ -53,6 +55,25 @@ pub(crate) async fn measure(targets: &[Target], growth: &Growth, options: &Optio
     }
     if let Some(file) = &options.figure {
         std::fs::write(file, figure::draw(&growth.of, &lines)).unwrap();
+    }
+}
+
+/// From the start of three nodes that were killed until a secret is read.
+pub(crate) async fn restart(targets: &mut [Target]) {
+    for target in targets {
+        let Target::Vault(cluster, _) = target else { continue };
+        cluster.nodes.iter_mut().for_each(Node::kill);
+        let begin = std::time::Instant::now();
+        let starts = cluster.nodes.iter_mut().map(async |node| {
+            node.start(None).await;
+            node.unseal(&cluster.share).await;
+        });
+        join_all(starts).await;
+        let read =
+            || cluster.nodes[0].call(Method::GET, "secret/data/read/0", &cluster.token, None);
+        wait("a secret", || async { read().await.0 == 200 }).await;
+        println!("\n{}: serves {:.1?} after its start", cluster.name, begin.elapsed());
+        target.print_memory();
     }
 }
 

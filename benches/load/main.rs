@@ -15,7 +15,7 @@
 //!   (one file of that size, over TLS); both of Debian's packages.
 //! * `standby_reads=1`: another cluster of ours, whose standbys answer reads themselves.
 //! * `growth=secrets:1000,10000,100000`: the same at each of these sizes; also `leases`, `mounts`,
-//!   `policies`. `figure=growth.svg` draws it.
+//!   `policies`. `figure=growth.svg` draws it. At the last size all nodes are killed and started again.
 //! * `folder=...`: for data; give one on the disk that counts.
 //!
 //! `OTHER_BINARY=/path/to/strongroom` adds another build of this program. Figures of two runs are
@@ -80,6 +80,9 @@ async fn main() {
     println!("\n{}", before.until_now());
     for target in &targets {
         target.print_memory();
+    }
+    if options.growth.is_some() {
+        growth::restart(&mut targets).await;
     }
 }
 
