@@ -261,7 +261,11 @@ async fn run(
     };
     let planned = (&plan, arguments.count);
     let effects = nemesis::run(cluster, &workload, &mut random, planned, time, told).await;
-    workload.stop(writers).await?;
+    // A fault that has not healed is why they would not end.
+    workload
+        .stop(writers)
+        .await
+        .map_err(|error| effects.as_ref().err().cloned().unwrap_or(error))?;
     let (writes, mut problems) = workload.seen(|seen| (seen.writes.clone(), seen.findings.clone()));
     problems.extend(watch.end().await);
     summary(&workload, &writes, effects.as_deref().unwrap_or_default());

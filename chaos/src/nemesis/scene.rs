@@ -52,7 +52,10 @@ impl<'a> Scene<'a> {
         let struck = workload.now();
         let mut outage = None;
         if is_quorum_left {
-            workload.served_since(struck, Doors::Calm, OUTAGE_MAX).await?;
+            // All of a proxy's few clients may wait at the node that is paused, until that goes on.
+            let is_paused = matches!(self.fault, Fault::PauseLeader | Fault::PauseStandby);
+            let doors = if is_paused { Doors::CalmNodes } else { Doors::Calm };
+            workload.served_since(struck, doors, OUTAGE_MAX).await?;
             sleep(SETTLED).await;
             outage = Some(workload.longest_gap(Doors::Calm));
         }
