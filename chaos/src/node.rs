@@ -9,7 +9,6 @@ use std::process::Stdio;
 use std::sync::{Arc, PoisonError};
 use std::time::Duration;
 
-use rustix::process::{Pid, setpriority_process};
 use serde_json::{Value, json};
 use strongroom::client::{Address, Client, Config, Error, Request};
 use strongroom::secret::Secret;
@@ -34,7 +33,6 @@ pub(crate) struct Node {
     pub(crate) clock: Option<Clock>,
     pub(crate) disturbed: Arc<Disturbed>,
     cluster_address: String,
-    ends_aside: bool,
     log_entries_kept: u64,
     /// What the configuration has of the product's own.
     own: Own,
@@ -75,7 +73,6 @@ impl Node {
             number,
             address: format!("http://{address}"),
             cluster_address,
-            ends_aside: place.machine.ends_aside,
             log_entries_kept: place.log_entries_kept,
             own: place.product.own(place.profile, number),
             command,
@@ -162,15 +159,10 @@ impl Node {
 
     /// SIGKILL, and returns once it is gone.
     pub(crate) async fn kill(&self) -> Result<(), String> {
-        let mut process = self.process.lock().await;
-        let Some(mut child) = process.take() else { return Ok(()) };
-        let aside = child.id().filter(|_| self.ends_aside).map(working_threads);
-        child.start_kill().map_err(|error| error.to_string())?;
-        for thread in aside.unwrap_or_default() {
-            // Most have ended already.
-            setpriority_process(Some(thread), NICEST).unwrap_or_default();
+        match self.process.lock().await.take() {
+            Some(mut child) => child.kill().await.map_err(|error| error.to_string()),
+            None => Ok(()),
         }
-        child.wait().await.map(drop).map_err(|error| error.to_string())
     }
 
     /// SIGTERM, and returns once it has ended by itself.
@@ -455,14 +447,3 @@ const ASK_TIMEOUT: Duration = Duration::from_secs(3);
 const WAIT_MAX: Duration = Duration::from_secs(60);
 
 const LOG_SHOWN: u64 = 4000;
-
-/// All but the one by whose end other nodes notice that of the process.
-fn working_threads(process: u32) -> Vec<Pid> {
-    let threads = fs::read_dir(format!("/proc/{process}/task")).into_iter().flatten().flatten();
-    threads
-        .filter(|one| fs::read(one.path().join("comm")).is_ok_and(|name| name != b"presence\n"))
-        .filter_map(|one| Pid::from_raw(one.file_name().to_str()?.parse().ok()?))
-        .collect()
-}
-
-const NICEST: i32 = 19;

@@ -36,10 +36,6 @@ pub(crate) struct Arguments {
     /// The ways in which leaders go.
     #[arg(long, value_delimiter = ',', value_enum, default_value = "leader,terminate,step-down")]
     faults: Vec<Fault>,
-    /// A killed process leaves the processors to the others, as where each has a machine of its own. Its
-    /// connections close later for it, which a proxy waits for.
-    #[arg(long)]
-    ends_aside: bool,
 }
 
 struct Wanted<'a> {
@@ -50,7 +46,6 @@ struct Wanted<'a> {
     profile: &'a str,
     /// So many secrets, and as many leases.
     filled: u64,
-    ends_aside: bool,
 }
 
 /// One product's nodes, and who writes there.
@@ -85,10 +80,10 @@ struct Seen {
 
 impl Side {
     async fn start(wanted: &Wanted<'_>, folder: &Path, host: &str) -> Result<Self, String> {
-        let Wanted { name, product, program, profile, filled, ends_aside } = *wanted;
+        let Wanted { name, product, program, profile, filled } = *wanted;
         let folder = folder.join(host);
         // On the loopback interface and in one folder, as for whoever tries either at home.
-        let machine = Machine { ends_aside, ..Machine::default() };
+        let machine = Machine::default();
         // As where nothing is said: who was away for a moment needs no snapshot.
         let log_entries_kept = 200_000;
         let place = Place { program, folder: &folder, machine, product, profile, log_entries_kept };
@@ -169,7 +164,6 @@ pub(crate) async fn run(arguments: &Arguments, ours: &Path, folder: &Path) -> Re
         program: ours,
         profile: "lan",
         filled: 0,
-        ends_aside: arguments.ends_aside,
     };
     let mut all = vec![Wanted { ..usual }, Wanted { name: "ours, fast", profile: "fast", ..usual }];
     if arguments.filled > 0 {

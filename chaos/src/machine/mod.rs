@@ -23,8 +23,6 @@ pub(crate) struct Machine {
     pub(crate) has_disks: bool,
     /// Each node can have a clock of its own.
     pub(crate) has_clocks: bool,
-    /// What is left of a killed process is cleared away when the processors have nothing else to do.
-    pub(crate) ends_aside: bool,
 }
 
 /// Starts this program again within namespaces of its own, where that is possible; returns in the
@@ -40,7 +38,7 @@ pub(crate) fn enter() -> Result<Machine, ExitCode> {
         }
         let has_loops = Path::new("/dev/loop-control").exists();
         let has_disks = entered == AS_ROOT && has_loops;
-        return Ok(Machine { has_network: true, has_disks, has_clocks, ends_aside: false });
+        return Ok(Machine { has_network: true, has_disks, has_clocks });
     }
     for (name, options) in [(AS_ROOT, OF_ROOT), (AS_USER, OF_USER)] {
         if !can_unshare(options) {
