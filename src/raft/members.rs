@@ -334,7 +334,7 @@ impl RaftLog {
         }
     }
 
-    /// Waits for the change before, and for a new leader's first entry.
+    /// Waits for the change before.
     async fn settled(
         &self,
         change: impl AsyncFn() -> Result<(), RaftError<TypeConfig, ClientWriteError<TypeConfig>>>,

@@ -165,12 +165,15 @@ impl Connection {
         header: proto::Header,
         request: &AppendEntriesRequest<TypeConfig>,
     ) -> proto::AppendRequest {
+        // openraft lets a stream of an old term read what this node has committed in a newer one. Who
+        // follows in the old one would apply entries that have been overwritten.
+        let committed = request.leader_commit.filter(|id| id.leader_id <= request.vote.leader_id);
         proto::AppendRequest {
             header: Some(header),
             vote: Some(encode_vote(&request.vote)),
             previous: request.prev_log_id.as_ref().map(encode_log_id),
             entries: request.entries.iter().map(encode_entry).collect(),
-            committed: request.leader_commit.as_ref().map(encode_log_id),
+            committed: committed.as_ref().map(encode_log_id),
         }
     }
 }

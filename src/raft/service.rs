@@ -220,9 +220,7 @@ impl raft_server::Raft for RaftService {
         let admitted = self.admit(&request)?;
         let _timed = INSTALL_SNAPSHOT.time();
         let (vote, snapshot) = self.receive(admitted, request.into_inner()).await?;
-        self.candidacy.hear();
-        let answer = self.raft.install_full_snapshot(vote, snapshot).await;
-        let vote = answer.map_err(|fatal| fatal_error(&fatal))?.vote;
+        let vote = self.install(vote, snapshot).await?;
         Ok(Response::new(proto::SnapshotResponse { vote: Some(encode_vote(&vote)) }))
     }
 
@@ -258,6 +256,20 @@ impl raft_server::Raft for RaftService {
 }
 
 impl RaftService {
+    /// Answers this node's vote.
+    pub(super) async fn install(&self, vote: Vote, snapshot: Snapshot) -> Result<Vote, Status> {
+        // The state is exported when it is sent, and its sender may have followed another by then.
+        // openraft panics on that.
+        if snapshot.meta.last_log_id.is_some_and(|id| id.leader_id > vote.leader_id) {
+            return Err(Status::failed_precondition(
+                "the snapshot is newer than its sender's term",
+            ));
+        }
+        self.candidacy.hear();
+        let answer = self.raft.install_full_snapshot(vote, snapshot).await;
+        Ok(answer.map_err(|fatal| fatal_error(&fatal))?.vote)
+    }
+
     async fn receive(
         &self,
         admitted: Admitted,

@@ -219,7 +219,12 @@ impl RaftSnapshotBuilder<TypeConfig> for Builder {
         let _timed = SNAPSHOT.time();
         let state = self.state.clone();
         blocking(move || state.checkpoint()).await?;
-        self.durable.send_replace(self.position.clone());
+        self.durable.send_modify(|durable| {
+            // A newer one may have been installed meanwhile, and the log purged up to that.
+            if durable.last_applied < self.position.last_applied {
+                durable.clone_from(&self.position);
+            }
+        });
         Ok(snapshot_of(&self.state, self.position.clone()))
     }
 }

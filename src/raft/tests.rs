@@ -1,3 +1,5 @@
+mod snapshots;
+
 use std::collections::BTreeMap;
 use std::path::Path;
 use std::sync::Arc;

@@ -218,8 +218,8 @@ impl Appends {
 const PUT_OFF: Duration = Duration::from_millis(2);
 
 /// Messages without an answer; what comes meanwhile goes in fewer, larger ones.
-const UNDER_WAY_MAX: usize = 128;
-const UNDER_WAY_BYTES_MAX: usize = 8 << 20;
+pub(super) const UNDER_WAY_MAX: usize = 128;
+pub(super) const UNDER_WAY_BYTES_MAX: usize = 8 << 20;
 
 /// Without an answer to entries under way, the node is taken for unreachable.
 pub(super) const STALL: Duration = Duration::from_secs(10);

@@ -6,9 +6,10 @@ use tokio::sync::watch;
 
 use super::*;
 use crate::log::ReplicatedLog as _;
+use crate::raft::network::appends::{UNDER_WAY_BYTES_MAX, UNDER_WAY_MAX};
 use crate::raft::tests::{leads, put};
 use crate::raft::{
-    MemoryLogStore, MemoryStateStore, NoObserver, Options, Parts, Profile, RaftLog, Timing,
+    MemoryLogStore, MemoryStateStore, NoObserver, Options, Parts, Payload, Profile, RaftLog, Timing,
 };
 
 async fn scripted(script: Script) -> Network {
@@ -48,6 +49,36 @@ async fn raft_hears_of_an_entry_once_all_messages_that_end_there_are_answered() 
             answers.map(|answer| answer.unwrap().unwrap().unwrap().index).collect::<Vec<_>>();
         let heard = tokio::time::timeout(STALL, heard).await.unwrap();
         assert_eq!((heard, *arrived.borrow()), (told, arrive), "{made:?}");
+    }
+}
+
+#[test]
+fn what_was_committed_in_a_later_term_is_not_told_in_an_earlier_one() {
+    for (term, is_told) in [(1, true), (2, true), (3, false)] {
+        let leader_commit = Some(LogId::new(LeaderId { term, node_id: 7 }, 9));
+        let vote = Vote::new_committed(2, 7);
+        let message = AppendEntriesRequest { vote, leader_commit, ..message((0, 1)) };
+        let sent = Connection::encode_append(proto::Header::default(), &message);
+        assert_eq!(sent.committed.is_some(), is_told, "{term}");
+    }
+}
+
+#[tokio::test]
+async fn no_more_is_taken_for_a_silent_member_than_may_be_under_way() {
+    for (bytes, most) in [(0, UNDER_WAY_MAX), (UNDER_WAY_BYTES_MAX / 8, 8)] {
+        let silent: Script = Arc::new(|_| std::future::pending().boxed());
+        let mut connection = scripted(silent).await.new_client(8, &NodeInfo::default()).await;
+        let (taken, counted) = watch::channel(0);
+        let input = stream::iter(0..2 * most as u64).map(move |previous| {
+            taken.send_modify(|count| *count += 1);
+            let mut message = message((previous, previous + 1));
+            message.entries[0].payload =
+                openraft::EntryPayload::Normal(Payload(vec![0; bytes].into()));
+            message
+        });
+        let mut answers = connection.pipeline(input).await.unwrap();
+        assert!(poll_immediate(tokio::task::unconstrained(answers.next())).await.is_none());
+        assert_eq!(*counted.borrow(), most);
     }
 }
 
