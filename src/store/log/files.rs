@@ -226,4 +226,4 @@ const UNFINISHED: &str = "unfinished";
 /// through all blocks of a piece for each later write to it.
 const FILL_BYTES: usize = 32 << 10;
 /// Zeros that are synced at once.
-const FILL_SYNC_BYTES: u64 = 4 << 20;
+const FILL_SYNC_BYTES: u64 = 1 << 20;

@@ -1,3 +1,5 @@
+use std::fs::File;
+use std::os::fd::AsRawFd as _;
 use std::path::Path;
 
 use bytes::Bytes;
@@ -11,13 +13,16 @@ use crate::store::Error;
 pub(super) struct Lmdb {
     environment: Env<WithoutTls>,
     table: Database<'static, Raw, Raw>,
+    /// Opened apart from LMDB: an error of the disk is told once to each who has opened a file, and
+    /// LMDB's sync must not miss it.
+    file: File,
 }
 
 impl Lmdb {
     /// Opens or makes it. `map_bytes` bounds its size until the next start; the map is as large
     /// as twice the file at least.
     pub(super) fn open(folder: &Path, map_bytes: u64) -> Result<Self, Error> {
-        let file = std::fs::metadata(folder.join("data.mdb")).map_or(0, |file| file.len());
+        let file = std::fs::metadata(folder.join(FILE)).map_or(0, |file| file.len());
         let map_bytes = map_bytes.max(file.saturating_mul(2)).next_multiple_of(MAP_STEP);
         let map_bytes = usize::try_from(map_bytes).unwrap_or(usize::MAX / 2 + 1);
         let mut options = EnvOpenOptions::new().read_txn_without_tls();
@@ -35,7 +40,18 @@ impl Lmdb {
         });
         let table = opened.map_err(failed)?.commit();
         let table = table.ok_or_else(|| Error::Database("the table was not opened".to_owned()))?;
-        Ok(Self { environment, table })
+        let file = File::open(folder.join(FILE)).map_err(Error::io("open the state in", folder))?;
+        Ok(Self { environment, table, file })
+    }
+
+    /// Waits until the disk has taken the pages that LMDB has written ahead of a commit. All at once
+    /// they would fill its queue, and the log's syncs would wait behind them for tenths of a second.
+    /// Nothing depends on it: what fails here fails the commit's own sync.
+    #[expect(unsafe_code, reason = "no library of ours has `sync_file_range(2)`")]
+    fn write_back(&self) {
+        let flags = libc::SYNC_FILE_RANGE_WRITE | libc::SYNC_FILE_RANGE_WAIT_AFTER;
+        // SAFETY: the file is open, and the call touches no memory.
+        unsafe { libc::sync_file_range(self.file.as_raw_fd(), 0, 0, flags) };
     }
 }
 
@@ -53,7 +69,10 @@ impl Checkpoint for Lmdb {
 
     fn commit(&self, changes: &mut dyn Iterator<Item = Change>) -> Result<(), Error> {
         let mut transaction = self.environment.write_txn().map_err(failed)?;
-        for (key, value) in changes {
+        for (number, (key, value)) in (1_usize..).zip(changes) {
+            if number.is_multiple_of(WRITE_BACK_CHANGES) {
+                self.write_back();
+            }
             match value {
                 Some(value) => self.table.put(&mut transaction, key.as_slice(), &value),
                 None => self.table.delete(&mut transaction, key.as_slice()).map(|_| ()),
@@ -100,6 +119,9 @@ fn failed(error: heed::Error) -> Error {
     }
 }
 
+const FILE: &str = "data.mdb";
+/// With a page for each, 1 MiB.
+const WRITE_BACK_CHANGES: usize = 256;
 /// Every thread that reads takes one for the time of a look-up, every snapshot until it is done.
 const READERS_MAX: u32 = 2048;
 /// The map's size is a multiple of every page size there is.
