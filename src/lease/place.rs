@@ -55,9 +55,10 @@ impl<'s, 't> MountPlaces<'s, 't> {
         for table in [Table::Secret, Table::Auth] {
             for name in self.scope.list(directory(table))? {
                 let key = format!("{}{name}", directory(table));
-                let entry = self.scope.get_shared::<MountEntry>(&key)?;
-                if let Some(entry) = entry.filter(|entry| entry.accessor == accessor) {
-                    return Ok(Some(entry));
+                // A mount keeps its accessor, and the table is noted: the others need not be.
+                let is_it = |entry: &Arc<MountEntry>| entry.accessor == accessor;
+                if self.scope.peek_shared(&key)?.as_ref().is_some_and(is_it) {
+                    return Ok(self.scope.get_shared(&key)?.filter(is_it));
                 }
             }
         }

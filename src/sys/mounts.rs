@@ -238,16 +238,21 @@ pub(super) fn entries(call: &mut Call<'_, Node>, table: Table) -> Result<Vec<Mou
 
 /// As [`entries`], of the namespace whose `core/` it is given.
 pub(super) fn entries_in(core: &mut Scope<'_>, table: Table) -> Result<Vec<MountEntry>, Error> {
-    let directory = table.directory().strip_prefix(CORE).unwrap_or_default();
     let mut entries = Vec::new();
-    for name in core.list(directory)? {
-        let path = Table::path_of(&name);
+    for path in paths(core, table)? {
         if let Some(entry) = core.get_shared::<MountEntry>(&key(table, &path))? {
             entries.push(MountEntry::clone(&entry));
         }
     }
-    entries.sort_by(|a, b| a.path.cmp(&b.path));
     Ok(entries)
+}
+
+/// Sorted. The table is noted, but no mount: each would be a condition in the log's entry.
+fn paths(core: &mut Scope<'_>, table: Table) -> Result<Vec<String>, Error> {
+    let names = core.list(table.directory().strip_prefix(CORE).unwrap_or_default())?;
+    let mut paths: Vec<_> = names.iter().map(|name| Table::path_of(name)).collect();
+    paths.sort();
+    Ok(paths)
 }
 
 pub(super) fn get(
@@ -321,10 +326,10 @@ pub(super) fn check_free(
     if table == Table::Secret && NamespaceStore::new(core).get(name)?.is_some() {
         return Err(Error::BadRequest(format!("existing mount at {name}/")));
     }
-    for other in entries_in(core, table)? {
-        let nested = other.path.starts_with(path) || path.starts_with(&other.path);
-        if nested && moved != Some(other.path.as_str()) {
-            return Err(Error::BadRequest(format!("path is already in use at {}", other.path)));
+    for other in paths(core, table)? {
+        let nested = other.starts_with(path) || path.starts_with(&other);
+        if nested && moved != Some(other.as_str()) {
+            return Err(Error::BadRequest(format!("path is already in use at {other}")));
         }
     }
     Ok(())
