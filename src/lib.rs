@@ -48,6 +48,7 @@ pub mod telemetry;
 pub mod txn;
 
 // Base.
+pub mod allocator;
 pub mod audit_log;
 pub mod clock;
 pub mod costly;

@@ -44,7 +44,7 @@ stanza! {
         pub max_transaction_size: Size = "8MiB",
         /// How many entries of the log stay after a snapshot, for nodes that lag.
         pub trailing_logs: u64 = "200000",
-        /// How many entries since the last snapshot make the next.
+        /// How many entries since the last snapshot make the next; up to a quarter fewer, so that nodes take turns.
         pub snapshot_threshold: u64 = "50000",
     }
     no_effect {

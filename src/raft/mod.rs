@@ -152,6 +152,7 @@ impl RaftLog {
         let runtime = tokio::runtime::Builder::new_multi_thread()
             .worker_threads(parts.options.threads.max(1))
             .thread_name("raft")
+            .on_thread_park(crate::allocator::collect)
             .enable_all()
             .build()?;
         let handle = runtime.handle().clone();

@@ -31,7 +31,9 @@ use pid_file::PidFile;
 /// With what to mend, where it cannot start.
 pub fn run(args: &Args, env: &Env, io: &mut Io<'_>) -> Result<(), Failure> {
     raise_file_limit();
+    crate::allocator::keep_pages_small();
     let runtime = tokio::runtime::Builder::new_multi_thread()
+        .on_thread_park(crate::allocator::collect)
         .enable_all()
         .build()
         .map_err(|error| Failure::local(format!("the runtime cannot start: {error}")))?;

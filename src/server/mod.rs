@@ -7,6 +7,7 @@ mod authority;
 mod autopilot;
 mod backup;
 mod certificates;
+mod checkpoints;
 mod consensus;
 mod control;
 mod cors;

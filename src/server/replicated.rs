@@ -10,6 +10,7 @@ use tokio::net::TcpListener;
 use tokio::sync::watch;
 
 use super::backup::Backups;
+use super::checkpoints::{staggered, watch_load};
 use super::consensus::{Consensus, Founded, Leader, Progress, Role};
 use super::feature_level::check_feature_level;
 use super::founding::Marks;
@@ -109,12 +110,9 @@ impl Replicated {
                 .map_err(|error| cannot_open(path, error))?;
         check_owner(&path.join("log"), &identity)?;
         let exchange = folder(&disk, path, "snapshots")?;
-        let on_disk = Arc::new(DiskStateStore::open(
-            &folder(&disk, path, "state")?,
-            &exchange,
-            parts.state,
-            &log,
-        )?);
+        let (options, bounds) = staggered(identity.id(), options.clone(), parts.state);
+        let of_state = folder(&disk, path, "state")?;
+        let on_disk = Arc::new(DiskStateStore::open(&of_state, &exchange, bounds, &log)?);
         let state: Arc<dyn StateStore> = on_disk.clone();
         recover(path, identity.id(), &log, state.as_ref()).await?;
         let proof = Arc::new(BarrierProof(barrier.clone()));
@@ -135,7 +133,7 @@ impl Replicated {
             state: state.clone(),
             observer,
             peers: cluster.peers(),
-            options: options.clone(),
+            options,
         })
         .await?;
         check_cluster(path, &identity, state.as_ref())?;
@@ -148,6 +146,7 @@ impl Replicated {
         let handlers = (parts.requests.clone(), parts.admits.clone());
         serve(&raft, &cluster, handlers, listener, stopped)?;
         let role = follow_role(&raft)?;
+        watch_load(&raft, &on_disk)?;
         watch_disk(&raft, log, on_disk, path.clone())?;
         let marks = Marks::open(&path.join("node"));
         let standing = standing(&raft, &cluster, barrier, &marks);

@@ -7,6 +7,7 @@ use std::path::{Path, PathBuf};
 /// Each module under `src`, lowest first, with what it may import. What is missing is the point:
 /// `store` cannot name `txn`, so it never holds plaintext, and `engines` cannot name `pipeline`.
 const LAYERS: &[(&str, &[&str])] = &[
+    ("allocator", &[]),
     ("clock", &[]),
     ("duration", &[]),
     ("hcl", &[]),
@@ -71,7 +72,7 @@ const LAYERS: &[(&str, &[&str])] = &[
         &["clock", "duration", "expiry", "log", "mount", "request", "rng", "secret", "txn"],
     ),
     ("policy_store", &["clock", "policy", "request", "telemetry", "text", "txn"]),
-    ("raft", &["clock", "log", "proto", "record", "store", "telemetry"]),
+    ("raft", &["allocator", "clock", "log", "proto", "record", "store", "telemetry"]),
     ("cluster", &["clock", "log", "proto", "raft", "record", "request", "rng", "secret"]),
     ("lease", &["clock", "expiry", "mount", "request", "text", "txn"]),
     ("quota", &["lease", "namespace", "record", "request", "txn"]),
@@ -217,6 +218,7 @@ const LAYERS: &[(&str, &[&str])] = &[
     (
         "server",
         &[
+            "allocator",
             "audit",
             "auth",
             "backup",
@@ -263,7 +265,16 @@ const LAYERS: &[(&str, &[&str])] = &[
     (
         "serve",
         &[
-            "cli", "client", "clock", "config", "crypto", "duration", "http", "rng", "secret",
+            "allocator",
+            "cli",
+            "client",
+            "clock",
+            "config",
+            "crypto",
+            "duration",
+            "http",
+            "rng",
+            "secret",
             "server",
         ],
     ),
@@ -275,6 +286,7 @@ const MAY_CALL_FROM_SEALED: &[&str] = &["barrier", "raft", "record", "store"];
 
 /// Files with `unsafe` code. Each says in an expectation why.
 const MAY_BE_UNSAFE: &[&str] = &[
+    "src/allocator.rs",
     "src/cluster/presence.rs",
     "src/crypto/memory.rs",
     "src/engines/transit/rsa.rs",

@@ -174,8 +174,13 @@ impl State {
         self.0.shared.read().mark.membership.clone()
     }
 
+    /// About what memory holds that is in no checkpoint yet.
+    pub fn overlay_bytes(&self) -> usize {
+        self.0.shared.read().bytes()
+    }
+
     pub fn pressure(&self) -> Pressure {
-        let bytes = self.0.shared.read().bytes();
+        let bytes = self.overlay_bytes();
         let bytes_max = self.0.shared.options.overlay_bytes_max;
         if bytes >= bytes_max {
             Pressure::Full

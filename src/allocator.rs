@@ -1,0 +1,49 @@
+//! Memory that is free goes back to the system.
+//!
+//! `mimalloc` has a heap for each thread, which learns of what other threads have freed only as it
+//! allocates: after a load a node would keep all of it, until the next one.
+
+use std::cell::Cell;
+use std::sync::atomic::{AtomicU64, Ordering};
+
+use mimalloc as _;
+use tokio::runtime::Handle;
+
+/// In pages of 2 MiB an idle node has four times the memory, and a busy one is no faster.
+pub fn keep_pages_small() {
+    let [yes, unused]: [libc::c_ulong; 2] = [1, 0];
+    #[expect(unsafe_code, reason = "takes any arguments")]
+    // SAFETY: these are the four that `PR_SET_THP_DISABLE(2const)` wants; it touches no memory.
+    unsafe {
+        libc::prctl(libc::PR_SET_THP_DISABLE, yes, unused, unused, unused)
+    };
+}
+
+/// Asks the threads of these runtimes to [`collect`], and wakes them for it as far as tasks do.
+pub fn give_back(runtimes: &[Handle]) {
+    ASKED.fetch_add(1, Ordering::Relaxed);
+    for runtime in runtimes {
+        for _ in 0..runtime.metrics().num_workers() {
+            drop(runtime.spawn(async { collect() }));
+        }
+    }
+}
+
+/// Of this thread's heap. Takes milliseconds, once after each [`give_back`].
+pub fn collect() {
+    let asked = ASKED.load(Ordering::Relaxed);
+    if DONE.replace(asked) != asked {
+        mi_collect(true);
+    }
+}
+
+static ASKED: AtomicU64 = AtomicU64::new(0);
+
+thread_local! {
+    static DONE: Cell<u64> = const { Cell::new(0) };
+}
+
+#[expect(unsafe_code, reason = "as in `mimalloc.h`; any thread may call it at any time")]
+unsafe extern "C" {
+    safe fn mi_collect(force: bool);
+}
