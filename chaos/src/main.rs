@@ -147,6 +147,7 @@ async fn disturb(arguments: &Arguments, mut machine: Machine) -> ExitCode {
         product,
         profile,
         log_entries_kept,
+        compares_logs: true,
     };
     let mut cluster = match Cluster::new(&place, usize::from(arguments.nodes)).await {
         Ok(cluster) => cluster,

@@ -34,6 +34,7 @@ pub(crate) struct Node {
     pub(crate) disturbed: Arc<Disturbed>,
     cluster_address: String,
     log_entries_kept: u64,
+    pub(crate) compares_logs: bool,
     /// What the configuration has of the product's own.
     own: Own,
     /// What starts the server: it may have to be brought to its place first.
@@ -74,6 +75,7 @@ impl Node {
             address: format!("http://{address}"),
             cluster_address,
             log_entries_kept: place.log_entries_kept,
+            compares_logs: place.compares_logs,
             own: place.product.own(place.profile, number),
             command,
             process: Mutex::new(None),
@@ -116,7 +118,7 @@ impl Node {
 
     /// All others' logs are compared with its own, whatever they have purged.
     pub(crate) fn keeps_log(&self) -> bool {
-        self.number == 1
+        self.compares_logs && self.number == 1
     }
 
     /// Returns once it answers.
@@ -138,6 +140,8 @@ impl Node {
             .env("PATH", std::env::var_os("PATH").unwrap_or_default())
             .env("HOME", &self.folder)
             .env("STRONGROOM_WIRE_TAP", self.wire())
+            // For `apart.c`.
+            .envs(std::env::var_os("LD_PRELOAD").map(|library| ("LD_PRELOAD", library)))
             .envs(clock.into_iter().flatten())
             .stdin(Stdio::null())
             .stdout(copy)
@@ -405,6 +409,8 @@ pub(crate) struct Place<'a> {
     pub(crate) profile: &'a str,
     /// Whoever lacks more than these, and what was written since the last snapshot, is sent the state.
     pub(crate) log_entries_kept: u64,
+    /// Whether the nodes' logs are compared, for which the first keeps all of its own.
+    pub(crate) compares_logs: bool,
 }
 
 /// Whose server it is: they read the same configuration, but for what is ours alone.

@@ -27,7 +27,7 @@ pub(crate) struct Arguments {
     /// OpenBao's program; without it, ours is measured alone.
     #[arg(long)]
     bao: Option<PathBuf>,
-    /// How often each leader goes in each way; OpenBao's a third as often: it takes long.
+    /// How often each leader goes in each way; OpenBao's a fifth as often: it takes long.
     #[arg(long, default_value_t = 50)]
     rounds: u32,
     /// Measures a cluster of ours too that holds so many secrets and so many leases.
@@ -86,7 +86,15 @@ impl Side {
         let machine = Machine::default();
         // As where nothing is said: who was away for a moment needs no snapshot.
         let log_entries_kept = 200_000;
-        let place = Place { program, folder: &folder, machine, product, profile, log_entries_kept };
+        let place = Place {
+            program,
+            folder: &folder,
+            machine,
+            product,
+            profile,
+            log_entries_kept,
+            compares_logs: false,
+        };
         let mut cluster = Cluster::new(&place, 3).await?;
         cluster.found().await?;
         if filled > 0 {
@@ -182,7 +190,7 @@ pub(crate) async fn run(arguments: &Arguments, ours: &Path, folder: &Path) -> Re
     let mut random = Random::new(1);
     for round in 0..arguments.rounds {
         for fault in arguments.faults.iter().copied() {
-            let theirs = if round % 3 == 0 { sides.len() } else { ours };
+            let theirs = if round % 5 == 0 { sides.len() } else { ours };
             for turn in 0..theirs {
                 // In turn each is first: what another's nodes do after their start is no part of it.
                 let turn = (turn + usize::try_from(round).unwrap_or_default()) % theirs;

@@ -124,7 +124,9 @@ impl<'a> Scene<'a> {
 /// What a node that does not run has committed, before it can let go of it.
 pub(super) fn remember(cluster: &Cluster, node: &Node) {
     // Where its disk has just failed, the server is to say what is wrong with it.
-    if let Ok(log) = logs::read(&node.folder.join("data/raft/log")) {
+    if node.compares_logs
+        && let Ok(log) = logs::read(&node.folder.join("data/raft/log"))
+    {
         cluster.past.note(&node.life_name(), &log);
     }
 }

@@ -32,6 +32,7 @@ impl Liar {
             product,
             profile,
             log_entries_kept: 1,
+            compares_logs: true,
         };
         let mut cluster = Cluster::new(&place, 1).await.unwrap();
         let listener = TcpListener::bind(("127.0.0.1", 0)).await.unwrap();
