@@ -3,17 +3,21 @@
 use std::fmt::Write as _;
 
 pub(crate) struct Line {
-    pub(crate) name: String,
+    /// Told by its dashes.
+    pub(crate) whose: &'static str,
+    /// Told by its colour.
+    pub(crate) work: String,
     pub(crate) points: Vec<(f64, f64)>,
 }
 
-const WIDTH: f64 = 640.0;
+const WIDTH: f64 = 760.0;
 const HEIGHT: f64 = 360.0;
 /// Left of the curves, for numbers; and right of them, for names.
 const MARGIN: f64 = 60.0;
-const NAMES: f64 = 170.0;
+const NAMES: f64 = 270.0;
 const COLOURS: [&str; 8] =
     ["#1b6ca8", "#c0392b", "#2e8b57", "#8e44ad", "#d68910", "#16808a", "#7f5539", "#555555"];
+const DASHES: [&str; 4] = ["none", "2 3", "8 4", "8 3 2 3"];
 
 pub(crate) fn draw(of: &str, lines: &[Line]) -> String {
     let points = || lines.iter().flat_map(|line| &line.points);
@@ -45,16 +49,21 @@ pub(crate) fn draw(of: &str, lines: &[Line]) -> String {
         writeln!(svg, "<text x=\"{x:.1}\" y=\"{}\">{size}</text>", HEIGHT - 20.0).unwrap();
     }
     for (number, line) in lines.iter().enumerate() {
-        let colour = COLOURS[number % COLOURS.len()];
+        let Line { whose, work, .. } = line;
+        let works = lines[..number].iter().filter(|other| other.whose == *whose).count();
+        let peers = lines[..number].iter().filter(|other| other.work == *work).count();
+        let (colour, dashes) = (COLOURS[works % COLOURS.len()], DASHES[peers % DASHES.len()]);
+        let pen = format!("fill=\"none\" stroke=\"{colour}\" stroke-dasharray=\"{dashes}\"");
         let places: Vec<_> = line
             .points
             .iter()
             .map(|(size, rate)| format!("{:.1},{:.1}", across(*size), down(*rate)))
             .collect();
         let places = places.join(" ");
-        writeln!(svg, "<polyline points=\"{places}\" fill=\"none\" stroke=\"{colour}\"/>").unwrap();
-        let (x, y) = (WIDTH - NAMES + 8.0, 40.0 + 16.0 * number as f64);
-        writeln!(svg, "<text x=\"{x}\" y=\"{y}\" fill=\"{colour}\">{}</text>", line.name).unwrap();
+        writeln!(svg, "<polyline points=\"{places}\" {pen}/>").unwrap();
+        let (x, y) = (WIDTH - NAMES + 44.0, 40.0 + 16.0 * number as f64);
+        writeln!(svg, "<path d=\"M{x} {y}m-30 -4h24\" {pen}/>").unwrap();
+        writeln!(svg, "<text x=\"{x}\" y=\"{y}\">{whose}: {work}</text>").unwrap();
     }
     svg + "</svg>\n"
 }

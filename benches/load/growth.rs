@@ -1,5 +1,7 @@
 //! What the same work costs the more there is.
 
+use std::time::Duration;
+
 use futures_util::future::join_all;
 use hyper::Method;
 use serde_json::{Value, json};
@@ -11,7 +13,13 @@ use crate::options::{Growth, Options};
 use crate::table;
 use crate::target::Target;
 
-pub(crate) async fn measure(targets: &[Target], growth: &Growth, options: &Options) {
+/// The cluster that stays at the first size: the machine's speed changes more than size changes ours.
+pub(crate) const SMALL: &str = "small";
+
+/// After a fill, for nodes to end what they do in the background.
+const REST: Duration = Duration::from_secs(20);
+
+pub(crate) async fn measure(targets: &mut Vec<Target>, growth: &Growth, options: &Options) {
     let one = match growth.of.as_str() {
         "secrets" => secret,
         "leases" => lease,
@@ -23,35 +31,32 @@ pub(crate) async fn measure(targets: &[Target], growth: &Growth, options: &Optio
     let mut lines: Vec<Line> = Vec::new();
     let mut there = 0;
     for size in &growth.sizes {
-        for target in targets {
+        targets.retain(|target| target.name() != "bao" || *size <= options.bao_max);
+        println!("\n## {size} {}\n", growth.of);
+        let begin = std::time::Instant::now();
+        for target in targets.iter().filter(|target| there == 0 || target.name() != SMALL) {
             if let Target::Vault(cluster, _) = target {
                 fill(cluster, there, *size, one).await;
             }
         }
         there = *size;
-        println!("\n## {size} {}\n", growth.of);
+        tokio::time::sleep(REST.min(begin.elapsed())).await;
+        targets.iter().for_each(Target::print_memory);
+        println!();
         table::head(targets);
-        for (place, load) in loads.iter().enumerate() {
+        for load in &loads {
             let results = offer::in_turn(targets, load, options).await;
             table::row(load, &results);
-            for (target, (at, result)) in targets.iter().zip(results.iter().enumerate()) {
-                let index = place * targets.len() + at;
-                if lines.len() <= index {
-                    let name = format!("{}, {}", target.name(), load.work.name);
-                    lines.push(Line { name, points: Vec::new() });
-                }
-                if let Some(rate) = result.rate() {
-                    lines[index].points.push((*size as f64, rate));
+            for (target, result) in targets.iter().zip(&results) {
+                let Some(point) = result.rate().map(|rate| (*size as f64, rate)) else { continue };
+                let work = format!("{}, {}, {:?}", load.work.name, load.clients, load.through);
+                let whose = target.name();
+                match lines.iter_mut().find(|line| line.whose == whose && line.work == work) {
+                    Some(line) => line.points.push(point),
+                    None => lines.push(Line { whose, work, points: vec![point] }),
                 }
             }
         }
-        println!();
-        targets.iter().for_each(Target::print_memory);
-    }
-    for line in &lines {
-        let rates = line.points.iter().map(|point| point.1);
-        let (least, most) = (rates.clone().fold(f64::MAX, f64::min), rates.fold(0.0, f64::max));
-        println!("{}: the least rate is {:.0} % of the most", line.name, 100.0 * least / most);
     }
     if let Some(file) = &options.figure {
         std::fs::write(file, figure::draw(&growth.of, &lines)).unwrap();

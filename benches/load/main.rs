@@ -15,7 +15,9 @@
 //!   (one file of that size, over TLS); both of Debian's packages.
 //! * `standby_reads=1`: another cluster of ours, whose standbys answer reads themselves.
 //! * `growth=secrets:1000,10000,100000`: the same at each of these sizes; also `leases`, `mounts`,
-//!   `policies`. `figure=growth.svg` draws it. At the last size all nodes are killed and started again.
+//!   `policies`. `figure=growth.svg` draws it. A second cluster of ours, `small`, stays at the first size:
+//!   the ratio to that is what growth costs. At the last size all nodes are killed and started again.
+//!   `bao_max=100000`: OpenBao, which takes long to fill, is left out beyond that size.
 //! * `folder=...`: for data; give one on the disk that counts.
 //!
 //! `OTHER_BINARY=/path/to/strongroom` adds another build of this program. Figures of two runs are
@@ -70,7 +72,7 @@ async fn main() {
     }
     let before = machine::State::now();
     if let Some(growth) = &options.growth {
-        growth::measure(&targets, growth, &options).await;
+        growth::measure(&mut targets, growth, &options).await;
     } else {
         table::head(&targets);
         for load in options.loads() {
@@ -91,6 +93,9 @@ fn clusters(options: &Options, folder: &Path) -> Vec<Cluster> {
     let own = Path::new(env!("CARGO_BIN_EXE_strongroom"));
     let setting = |more| Setting { tls: tls.clone(), more };
     let mut clusters = vec![Cluster::new("strongroom", own, folder, &setting(""))];
+    if options.growth.is_some() {
+        clusters.push(Cluster::new(growth::SMALL, own, folder, &setting("")));
+    }
     if options.standby_reads {
         let reading = setting("disable_standby_reads = false\n");
         clusters.push(Cluster::new("reading", own, folder, &reading));

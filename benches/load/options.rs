@@ -19,6 +19,8 @@ pub(crate) struct Options {
     pub(crate) peers: Vec<String>,
     pub(crate) standby_reads: bool,
     pub(crate) growth: Option<Growth>,
+    /// Of the sizes, for OpenBao.
+    pub(crate) bao_max: usize,
     pub(crate) figure: Option<PathBuf>,
     pub(crate) folder: PathBuf,
 }
@@ -59,6 +61,7 @@ impl Options {
             peers: Vec::new(),
             standby_reads: false,
             growth: None,
+            bao_max: usize::MAX,
             figure: None,
             folder: std::env::temp_dir(),
         };
@@ -87,6 +90,7 @@ impl Options {
                 let (of, sizes) = value.split_once(':').expect("growth=secrets:1000,10000");
                 self.growth = Some(Growth { of: of.to_owned(), sizes: numbers(sizes) });
             }
+            "bao_max" => self.bao_max = value.parse().unwrap(),
             "figure" => self.figure = Some(value.into()),
             "folder" => self.folder = value.into(),
             other => panic!("no option `{other}`"),

@@ -34,7 +34,7 @@ pub(crate) fn row(load: &Load, results: &[Measured]) {
         }
         print!(" |");
         if number > 0 {
-            print!(" {:.1} |", own.unwrap_or_default() / rate);
+            print!(" {:.2} |", own.unwrap_or_default() / rate);
         }
     }
     println!();
