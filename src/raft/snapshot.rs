@@ -47,7 +47,7 @@ impl SnapshotFile {
 
 impl Drop for SnapshotFile {
     fn drop(&mut self) {
-        match std::fs::remove_file(&self.0) {
+        match crate::store::remove_paced(&self.0) {
             Ok(()) => {}
             Err(error) if error.kind() == io::ErrorKind::NotFound => {}
             Err(error) => tracing::warn!(%error, "a snapshot file stays behind"),

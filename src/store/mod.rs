@@ -9,6 +9,7 @@ mod entry;
 mod error;
 mod log;
 mod memory;
+mod paced;
 mod requests;
 mod state;
 mod vfs;
@@ -19,6 +20,7 @@ pub use entry::{Entry, EntryId};
 pub use error::Error;
 pub use log::{DiskSpace, Flushed, Glance, LogState, Options as LogOptions, SegmentLog, glance};
 pub use memory::{MemoryState, Tables};
+pub use paced::{Paced, remove_paced};
 pub use requests::{PROXIED_WINDOW, Requests};
 pub use state::{
     Kind as StateKind, OnDurable, Options as StateOptions, Pressure, SnapshotInfo, SnapshotItem,

@@ -14,6 +14,7 @@ use std::path::{Path, PathBuf};
 use serde::{Deserialize, Serialize};
 
 use super::{Error, unpack};
+use crate::store::Paced;
 
 use folder::Folder;
 
@@ -215,7 +216,7 @@ impl Written {
         let mut options = File::options();
         let options = options.write(true).create(true).truncate(true).mode(0o600);
         let output = options.open(file).map_err(PlaceError::file("create", file))?;
-        let mut output = Limited { output: BufWriter::new(output), left: bytes_max };
+        let mut output = Limited { output: BufWriter::new(Paced::new(output)), left: bytes_max };
         let written = write(&mut output).and_then(|()| output.output.flush());
         written.map_err(PlaceError::file("write", file))?;
         output.output.get_ref().sync_all().map_err(PlaceError::file("sync", file))?;

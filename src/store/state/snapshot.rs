@@ -20,7 +20,7 @@ use super::checkpoint::{Change, Checkpoint};
 use super::table::{Directories, Mark, RawKey, Records, Stage, System, TABLES, Table as _};
 use crate::clock::Timestamp;
 use crate::store::requests::key_bytes;
-use crate::store::{EntryId, Error};
+use crate::store::{EntryId, Error, Paced};
 
 /// What a snapshot is of.
 #[derive(Clone, Debug, Eq, PartialEq)]
@@ -120,8 +120,7 @@ pub(super) fn beside(file: &Path) -> PathBuf {
     file.with_file_name(name)
 }
 
-/// As [`write`], for a file that nobody needs after a crash. Nothing waits for the disk, neither
-/// this nor whoever else must be durable there: it would have to take all of the file first.
+/// As [`write`], for a file that nobody needs after a crash.
 pub(super) fn write_passing(
     checkpoint: &dyn Checkpoint,
     file: &Path,
@@ -240,7 +239,7 @@ fn known(key: &[u8]) -> Option<RawKey> {
 
 struct Writer {
     path: PathBuf,
-    output: BufWriter<File>,
+    output: BufWriter<Paced>,
     hash: Sha256,
     bytes: u64,
 }
@@ -251,7 +250,7 @@ impl Writer {
         let mut options = fs::OpenOptions::new();
         options.write(true).create(true).truncate(true).mode(0o600);
         let file = options.open(path).map_err(Error::io("create", path))?;
-        let output = BufWriter::with_capacity(BLOCK_BYTES, file);
+        let output = BufWriter::with_capacity(BLOCK_BYTES, Paced::new(file));
         Ok(Self { path: path.to_owned(), output, hash: Sha256::new(), bytes: 0 })
     }
 
