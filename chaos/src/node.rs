@@ -140,8 +140,6 @@ impl Node {
             .env("PATH", std::env::var_os("PATH").unwrap_or_default())
             .env("HOME", &self.folder)
             .env("STRONGROOM_WIRE_TAP", self.wire())
-            // For `apart.c`.
-            .envs(std::env::var_os("LD_PRELOAD").map(|library| ("LD_PRELOAD", library)))
             .envs(clock.into_iter().flatten())
             .stdin(Stdio::null())
             .stdout(copy)
