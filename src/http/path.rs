@@ -1,6 +1,11 @@
 //! Paths, from what a client sent to what policies are matched against. Everything is cleaned or
 //! refused here, before anyone compares it with a rule.
 
+use base64::Engine as _;
+use base64::engine::general_purpose::STANDARD as BASE64;
+use x509_cert::der::Decode as _;
+use x509_ocsp::OcspRequest;
+
 use crate::text::{PATH_KEPT, percent_decode, percent_encode};
 
 /// What becomes of a request by its path alone.
@@ -31,6 +36,9 @@ pub(super) fn route(raw: &str, printable: Printable) -> Route {
     if printable == Printable::Only && decoded.chars().any(is_unprintable) {
         return Route::Refused("path has characters that cannot be printed");
     }
+    if let Some(path) = of_ocsp(&decoded) {
+        return Route::Api(path);
+    }
     if let Some(clean) = cleaned(raw) {
         return Route::Redirect(clean);
     }
@@ -48,6 +56,19 @@ pub(super) fn route(raw: &str, printable: Printable) -> Route {
         None if decoded == "/robots.txt" => Route::Robots,
         None => Route::Unknown,
     }
+}
+
+/// A GET by OCSP ends in its request, in base64 (RFC 6960, A.1), and one in fifty has `//` there, which
+/// cleaning would destroy. Its slashes become `_`, as in base64 for URLs: one segment that is clean.
+fn of_ocsp(decoded: &str) -> Option<String> {
+    if !decoded.contains("//") {
+        return None;
+    }
+    // A sequence in DER begins with `M`.
+    let (before, request) = decoded.split_at(decoded.find("/ocsp/M")? + "/ocsp/".len());
+    let before = before.strip_prefix("/v1/").filter(|_| cleaned(before).is_none())?;
+    OcspRequest::from_der(&BASE64.decode(request).ok()?).ok()?;
+    Some(format!("{before}{}", request.replace('/', "_")))
 }
 
 /// The path without empty, `.` and `..` segments; `None` where it has none. A trailing slash

@@ -37,8 +37,8 @@ def request(digest=None, serial=None, nonce=None):
     return build
 
 
-def in_path(answer):
-    return urllib.parse.quote(base64.b64encode(request()(answer)).decode(), safe="")
+def in_path(serial=None):
+    return lambda answer: urllib.parse.quote(base64.b64encode(request(serial=serial)(answer)).decode(), safe="")
 
 
 def said(answer):
@@ -71,7 +71,8 @@ def ask(title, raw, **more):
 def rows():
     asked = {
         "OF_LEAF": request(), "BY_SHA256": request(hashes.SHA256), "WITH_NONCE": request(nonce=b"nonce of 16 byte"),
-        "OF_NOBODY": request(serial=4711), "IN_PATH": in_path, "SERIAL": "data.serial_number",
+        "OF_NOBODY": request(serial=4711), "IN_PATH": in_path(), "SERIAL": "data.serial_number",
+        "WITH_SLASHES": in_path(serial=0x7FFFFFFFFF),
     }
     return [
         row("ocsp: mount", "POST", "sys/mounts/pki", {"type": "pki"}),
@@ -80,6 +81,7 @@ def rows():
         pki("issue", "issue/a", ASK, shape=True, keep=asked),
         ask("certificate", "OF_LEAF"),
         row("ocsp: certificate by a path", "GET", "pki/ocsp/IN_PATH", token="", part=said),
+        row("ocsp: certificate by a path with slashes in a row", "GET", "pki/ocsp/WITH_SLASHES", token="", part=said),
         ask("certificate by another hash", "BY_SHA256"),
         ask("certificate with a nonce", "WITH_NONCE"),
         ask("certificate that nobody has issued", "OF_NOBODY"),

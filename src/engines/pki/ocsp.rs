@@ -39,7 +39,8 @@ pub(super) async fn answer(call: &mut Call<'_>, ask: Ask) -> Result<Reply, Error
         return refused(&OcspResponse::unauthorized(), 401);
     }
     let request = ask.req.or(ask.body).filter(|text| text.len() <= REQUEST_TEXT_MAX);
-    let request = request.and_then(|text| BASE64.decode(text.trim()).ok());
+    // No path has empty segments: `_` stands for slashes that would make one.
+    let request = request.and_then(|text| BASE64.decode(text.trim().replace('_', "/")).ok());
     let request = request.and_then(|der| OcspRequest::from_der(&der).ok());
     let ids = request.as_ref().map(|request| &request.tbs_request.request_list);
     let (Some(request), Some(ids)) =

@@ -39,6 +39,23 @@ fn paths_are_cleaned_or_refused_before_anyone_matches_them() {
 }
 
 #[test]
+fn slashes_in_a_request_by_ocsp_are_not_cleaned_away() {
+    let request = "MEQwQjBAMD4wPDAJBgUrDgMCGgUABBQAAAAAAAAAAAAAAAAAAAAAAAAAAAQUAAAAAAAAAAAAAAAAAAAAAAAAAAACA3///w==";
+    let whole = Route::Api(format!("a/pki/ocsp/{}", request.replace('/', "_")));
+    for sent in [request.to_owned(), request.replace('/', "%2F")] {
+        assert_eq!(route(&format!("/v1/a/pki/ocsp/{sent}"), Printable::Only), whole);
+    }
+    for raw in [
+        format!("/v1/a//pki/ocsp/{request}"),
+        format!("/v1/a/%2e%2e/pki/ocsp/{request}"),
+        format!("/v1/pki/ocsp/{request}/../x"),
+        "/v1/secret/ocsp/Main//ca".to_owned(),
+    ] {
+        assert!(matches!(route(&raw, Printable::Only), Route::Redirect(_)), "{raw}");
+    }
+}
+
+#[test]
 fn characters_that_cannot_be_seen_are_refused_unless_allowed() {
     for raw in ["/v1/a%00", "/v1/a%0Ab", "/v1/%7f", "/v1/%C2%A0", "/v1/%E2%80%AE", "/v1/%EF%BB%BF"]
     {
