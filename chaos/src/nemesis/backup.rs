@@ -58,6 +58,8 @@ pub(super) async fn restore(scene: &mut Scene<'_>) -> Result<Effect, String> {
             restore_one(cluster, through, &file).await?;
             refusals::is_restored(cluster, &marker).await?;
         }
+        // Nobody has asked until here, so nobody was kept waiting.
+        workload.watch_gaps();
         Ok(())
     };
     scene.undisturbed(act).await
