@@ -33,6 +33,18 @@ impl Key {
         self.path.get(self.directory_length..).unwrap_or_default()
     }
 
+    /// Records of one directory and one cohort are stored side by side. Only those of tokens have
+    /// one: no name that is chosen for a secret or a policy tells the disk what it has in common with another.
+    pub fn cohort(&self) -> Option<&str> {
+        let (_, cohort) = split_cohort(self.name());
+        let cohort = cohort?;
+        let below = match self.directory().split_once('/')? {
+            ("ns", below) => below.split_once('/')?.1,
+            (_, below) => below,
+        };
+        WITH_COHORTS.iter().any(|directory| below.starts_with(directory)).then_some(cohort)
+    }
+
     /// What stands for this key's directory in the directory above; `None` at the top.
     pub fn marker(&self) -> Option<Self> {
         (self.directory_length > 0).then(|| Self::new(self.directory().to_owned()))
@@ -45,6 +57,42 @@ impl fmt::Debug for Key {
         f.write_str("Key(..)")
     }
 }
+
+/// A name without its cohort, and that: `a~0001` is `a` of `0001`. See [`Key::cohort`].
+pub fn split_cohort(name: &str) -> (&str, Option<&str>) {
+    match name.rsplit_once(COHORT_SEPARATOR) {
+        Some((bare, cohort)) if is_cohort(cohort) => (bare, Some(cohort)),
+        _ => (name, None),
+    }
+}
+
+/// The reverse of [`split_cohort`]; what is no cohort is left out.
+pub fn join_cohort(mut name: String, cohort: Option<&str>) -> String {
+    if let Some(cohort) = cohort.filter(|cohort| is_cohort(cohort)) {
+        name.push(COHORT_SEPARATOR);
+        name.push_str(cohort);
+    }
+    name
+}
+
+fn is_cohort(text: &str) -> bool {
+    text.len() == COHORT_LENGTH && text.bytes().all(|byte| byte.is_ascii_alphanumeric())
+}
+
+/// In letters and digits.
+pub const COHORT_LENGTH: usize = 4;
+
+const COHORT_SEPARATOR: char = '~';
+
+/// Below a namespace. Part of the format: one more or less would move records.
+const WITH_COHORTS: [&str; 6] = [
+    "core/expiry/",
+    "core/lease/live/",
+    "core/lease/quota/",
+    "core/token/accessor/",
+    "core/token/id/",
+    "core/token/parent/",
+];
 
 #[cfg(test)]
 mod tests;

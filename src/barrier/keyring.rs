@@ -150,12 +150,16 @@ impl Keyring {
         let directory = self.stored_directory(key.directory());
         // The length parts directory from name, so that no two keys are hashed alike.
         let length = (key.directory().len() as u64).to_be_bytes();
-        let record = self.path_hash(&[
+        let mut record = self.path_hash(&[
             RECORD_TAG,
             &length,
             key.directory().as_bytes(),
             key.name().as_bytes(),
         ]);
+        if let Some(cohort) = key.cohort() {
+            let shared = self.path_hash(&[COHORT_TAG, &directory.0, cohort.as_bytes()]);
+            record[..COHORT_BYTES].copy_from_slice(&shared[..COHORT_BYTES]);
+        }
         let mut stored = [0; 32];
         let (first, last) = stored.split_at_mut(directory.0.len());
         first.copy_from_slice(&directory.0);
@@ -435,10 +439,13 @@ const FIRST_TERM: u32 = 1;
 const VALUE_FORMAT: u8 = 1;
 /// Format and term.
 const HEADER_BYTES: usize = 5;
+/// Of a record's 16; 96 bits of a keyed hash are left to tell a cohort's records apart.
+const COHORT_BYTES: usize = 4;
 
 // What is hashed or authenticated says for what, so that one use never passes for another.
 const DIRECTORY_TAG: &[u8] = b"strongroom directory 1\0";
 const RECORD_TAG: &[u8] = b"strongroom record 1\0";
+const COHORT_TAG: &[u8] = b"strongroom cohort 1\0";
 const RESPONSE_TAG: &[u8] = b"strongroom response 1\0";
 const CHECKSUMS_TAG: &[u8] = b"strongroom backup 1\0";
 const BATCH_TAG: &[u8] = b"strongroom batch 1\0";

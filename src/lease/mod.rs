@@ -24,6 +24,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::clock::Timestamp;
 use crate::expiry::{Expiry, Filing, minute_after};
+use crate::key::split_cohort;
 use crate::request::{Error, Params};
 use crate::text::{as_name, of_name};
 use crate::txn::{Page, Scope};
@@ -508,8 +509,9 @@ pub enum Force {
     Yes,
 }
 
-/// A token's own name among leases: `h`, and 64 hexadecimal digits.
+/// A token's own name among leases: `h`, 64 hexadecimal digits, and its cohort if it has one.
 pub fn is_token_name(name: &str) -> bool {
+    let (name, _) = split_cohort(name);
     name.len() == 65
         && name.strip_prefix('h').is_some_and(|digits| {
             digits.bytes().all(|digit| digit.is_ascii_digit() || (b'a'..=b'f').contains(&digit))

@@ -4,6 +4,7 @@ mod batch;
 mod create;
 pub mod home;
 mod lookup;
+mod names;
 mod policies;
 mod prefix;
 mod renew;
@@ -16,9 +17,10 @@ mod tidy_leases;
 mod wrapping;
 
 pub use create::auth as auth_of;
+pub use names::storage_name;
 pub use prefix::mark_prefix;
 pub use revoke::{CUBBYHOLES_BELOW, Ending};
-pub use store::{EXPIRY_KIND, NewToken, Revoked, TokenEntry, TokenStore, storage_name};
+pub use store::{EXPIRY_KIND, NewToken, Revoked, TokenEntry, TokenStore};
 pub use wrapping::Wrapped;
 
 use std::sync::Arc;

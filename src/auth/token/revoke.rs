@@ -7,6 +7,7 @@
 use std::sync::Arc;
 
 use super::home;
+use super::names::accessor_name;
 use super::store::{
     Revoked, TokenEntry, TokenStore, accessor_key, child_key, children_directory, expiry_id, id_key,
 };
@@ -210,7 +211,7 @@ impl TokenStore<'_, '_> {
     }
 
     fn remove_indices(&mut self, name: &str, entry: &Arc<TokenEntry>) -> Result<(), Error> {
-        self.scope.delete(&accessor_key(&entry.accessor))?;
+        self.scope.delete(&accessor_key(&accessor_name(&entry.accessor, name)))?;
         if !entry.parent.is_empty() {
             let child = self.as_child_of(&entry.parent, name);
             self.at(&entry.parent, |store, parent| store.scope.delete(&child_key(parent, &child)))?;

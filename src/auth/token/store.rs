@@ -5,17 +5,17 @@ use std::time::Duration;
 use metrics::counter;
 use serde::{Deserialize, Serialize};
 
+use super::names::{self, storage_name};
 use super::{batch, home};
 use crate::clock::Timestamp;
-use crate::crypto::sha256;
 use crate::expiry::{Expiry, Filing, minute_after};
 use crate::identity::IdentityStore;
+use crate::key::split_cohort;
 use crate::lease::{LeaseStore, PrefixMark, PrefixMarks};
 use crate::request::{Error, Params, TokenType};
 use crate::rng::Rng;
 use crate::secret::Secret;
 use crate::telemetry::Summary;
-use crate::text::hex;
 use crate::txn::{Page, Scope};
 
 /// What is kept of a service token. The token itself is not: only a digest of it, as a name.
@@ -26,50 +26,66 @@ pub struct TokenEntry {
     pub accessor: String,
     pub policies: Vec<String>,
     /// The storage name of the token that made this one; empty for an orphan.
+    #[serde(skip_serializing_if = "is_default")]
     pub parent: String,
     /// Of a batch token: its parent's accessor, so that it does not stand on another token that
     /// was given the same id later. What is stored need not say so: it goes before the name is
     /// free.
+    #[serde(skip_serializing_if = "is_default")]
     pub parent_accessor: String,
     /// Ancestors, at most.
+    #[serde(skip_serializing_if = "is_default")]
     pub depth: u32,
     /// The path of the request that made it, such as `auth/token/create`.
     pub path: String,
+    #[serde(skip_serializing_if = "is_default")]
     pub meta: BTreeMap<String, String>,
     pub display_name: String,
     /// Uses left; 0: without limit, -1: the last one is under way.
+    #[serde(skip_serializing_if = "is_default")]
     pub num_uses: i64,
     pub created: Timestamp,
     /// Seconds, as of creation; 0: never expires.
     pub ttl: u64,
     /// Seconds, as of the last renewal; 0: none yet.
+    #[serde(skip_serializing_if = "is_default")]
     pub ttl_renewed: u64,
     /// Seconds.
+    #[serde(skip_serializing_if = "is_default")]
     pub explicit_max_ttl: u64,
     /// Seconds.
+    #[serde(skip_serializing_if = "is_default")]
     pub period: u64,
     pub expires: Option<Timestamp>,
     /// The minute under which its expiry is filed; 0: it is not.
     pub filed: u64,
+    #[serde(skip_serializing_if = "is_default")]
     pub last_renewal: Option<Timestamp>,
     pub renewable: bool,
     pub token_type: TokenType,
+    #[serde(skip_serializing_if = "is_default")]
     pub entity_id: String,
     /// What the entity may do beyond the token's own policies, it may not do with this token.
+    #[serde(skip_serializing_if = "is_default")]
     pub no_identity_policies: bool,
+    #[serde(skip_serializing_if = "is_default")]
     pub bound_cidrs: Vec<String>,
+    #[serde(skip_serializing_if = "is_default")]
     pub role: String,
     /// Of the auth method that made it; empty for what another token made.
+    #[serde(skip_serializing_if = "is_default")]
     pub mount_accessor: String,
     /// Of the mount among whose leases it is, where no auth method made it; empty: of none.
+    #[serde(skip_serializing_if = "is_default")]
     pub lease_mount: String,
     /// Which lease-count quota of a path or a role counts it; empty: none.
-    #[serde(skip_serializing_if = "String::is_empty")]
+    #[serde(skip_serializing_if = "is_default")]
     pub quota: String,
     /// What the auth method that made it is shown again at a renewal.
-    #[serde(skip_serializing_if = "Params::is_empty")]
+    #[serde(skip_serializing_if = "is_default")]
     pub internal: Params,
     /// Good for nothing any more; what hangs on it is being worked off.
+    #[serde(skip_serializing_if = "is_default")]
     pub revoked: Option<Revoked>,
 }
 
@@ -230,22 +246,28 @@ impl<'s, 't> TokenStore<'s, 't> {
         if accessor.is_empty() || accessor.contains('/') || accessor.starts_with('.') {
             return Ok(None);
         }
-        let Some(name) = self.scope.get::<String>(&accessor_key(accessor))? else {
-            return Ok(None);
-        };
-        match self.get(&name)? {
-            Some(entry) if self.is_live(&entry, now)? => Ok(Some((name, entry))),
-            _ => Ok(None),
+        for stored in names::accessor_names(accessor) {
+            if let Some(name) = self.scope.get::<String>(&accessor_key(&stored))?
+                && let Some(entry) = self.get(&name)?
+                && entry.accessor == accessor
+            {
+                return Ok(self.is_live(&entry, now)?.then_some((name, entry)));
+            }
         }
+        Ok(None)
     }
 
     /// # Errors
     /// Where the store cannot be read.
     pub fn accessors(&mut self) -> Result<Vec<String>, Error> {
-        self.scope.list(ACCESSORS)
+        let mut names = self.scope.list(ACCESSORS)?;
+        for name in &mut names {
+            name.truncate(split_cohort(name).0.len());
+        }
+        Ok(names)
     }
 
-    /// Some of them, in an order of the store's own.
+    /// Some of them, named as they are stored, in an order of the store's own.
     ///
     /// # Errors
     /// Where the store cannot be read.
@@ -303,8 +325,8 @@ impl<'s, 't> TokenStore<'s, 't> {
             let token = batch::seal(self.scope, rng, &entry, &suffix)?;
             return Ok((token, entry));
         }
-        let drawn = || Secret::new(format!("hvs.{}{suffix}", rng.base62(DRAWN_LENGTH)));
-        let token = id.unwrap_or_else(drawn);
+        let cohort = if entry.is_root() { String::new() } else { names::cohort_at(now) };
+        let token = id.unwrap_or_else(|| names::draw_token(rng, &cohort, &suffix));
         let name = storage_name(&token);
         if self.get(&name)?.is_some() {
             return Err(Error::bad_request("cannot create a token with a duplicate ID"));
@@ -339,8 +361,8 @@ impl<'s, 't> TokenStore<'s, 't> {
         entry: &mut TokenEntry,
     ) -> Result<(), Error> {
         let _timed = CREATE_ACCESSOR.time();
-        entry.accessor = format!("{}{suffix}", rng.base62(DRAWN_LENGTH));
-        self.scope.put(&accessor_key(&entry.accessor), &name)
+        entry.accessor = names::draw_accessor(rng, name, suffix);
+        self.scope.put(&accessor_key(&names::accessor_name(&entry.accessor, name)), &name)
     }
 
     /// A lease-count quota counts a token from now on, which it marks. What has no record, such as
@@ -469,19 +491,17 @@ impl TokenEntry {
     }
 }
 
-/// Under which a token is stored: `h`, then 64 hexadecimal digits of SHA-256. Tokens that are
-/// drawn hold 142 bits that nobody can guess, so no salt is needed to hide them; names are
-/// encrypted and hashed with a key below the barrier.
-pub fn storage_name(token: &Secret<String>) -> String {
-    format!("h{}", hex(&sha256(&[token.expose().as_bytes()])))
+/// What is not set would be half of a token's record.
+fn is_default<T: Default + PartialEq>(value: &T) -> bool {
+    *value == T::default()
 }
 
 pub(super) fn id_key(name: &str) -> String {
     format!("{TOKENS}/{name}")
 }
 
-pub(super) fn accessor_key(accessor: &str) -> String {
-    format!("{ACCESSORS}/{accessor}")
+pub(super) fn accessor_key(stored: &str) -> String {
+    format!("{ACCESSORS}/{stored}")
 }
 
 pub(super) fn children_directory(parent: &str) -> String {
@@ -516,9 +536,6 @@ const ACCESSORS: &str = "token/accessor";
 
 /// What the filings of tokens begin with.
 pub const EXPIRY_KIND: &str = "token.";
-
-/// Of tokens and accessors: 142 bits.
-const DRAWN_LENGTH: usize = 24;
 
 /// Each use of a token looks at all its ancestors.
 const DEPTH_MAX: u32 = 256;

@@ -6,6 +6,7 @@ use std::sync::Arc;
 use super::store::{TokenEntry, TokenStore, accessor_key};
 use crate::framework::{Call, NoParams, Route};
 use crate::job::{Job, JobKind};
+use crate::key::split_cohort;
 use crate::request::{Error, Reply};
 
 pub(super) fn routes() -> Vec<Route> {
@@ -42,7 +43,7 @@ impl TokenStore<'_, '_> {
                 Some(name) => self.get(name)?,
                 None => None,
             };
-            if entry.is_none_or(|entry| entry.accessor != accessor) {
+            if entry.is_none_or(|entry| entry.accessor != split_cohort(&accessor).0) {
                 tracing::warn!("an accessor that led to no token is taken away");
                 self.scope.delete(&key)?;
             }

@@ -23,6 +23,26 @@ fn a_record_opens_where_it_was_sealed() {
 }
 
 #[test]
+fn records_of_a_cohort_lie_side_by_side_and_no_others() {
+    let keyring = Keyring::generate(&SystemRng, NOW);
+    let are_neighbours = |directory: &str, names: [&str; 2]| {
+        let [one, other] =
+            names.map(|name| keyring.stored_key(&Key::new(format!("{directory}/{name}"))).0);
+        assert_ne!(one, other);
+        one[..20] == other[..20]
+    };
+    for directory in ["root/core/token/id", "ns/1/core/token/id", "root/core/expiry/7"] {
+        assert!(are_neighbours(directory, ["a~0001", "b~0001"]), "{directory}");
+        assert!(!are_neighbours(directory, ["a~0001", "a~0002"]), "{directory}");
+        assert!(!are_neighbours(directory, ["a~001/", "b~001/"]), "{directory}");
+    }
+    for directory in ["root/core/policy", "root/mount/1/core/token/id", "ns/1/mount/core/token/id"]
+    {
+        assert!(!are_neighbours(directory, ["a~0001", "b~0001"]), "{directory}");
+    }
+}
+
+#[test]
 fn a_record_opens_nowhere_else() {
     let keyring = Keyring::generate(&SystemRng, NOW);
     let (stored, value) =

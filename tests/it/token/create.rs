@@ -15,7 +15,7 @@ fn new_token_is_told_as_in_vault() {
     assert_eq!(reply.warnings, ["Policy \"p1\" does not exist"]);
     let auth = auth(reply);
     assert!(auth.client_token.starts_with("hvs."), "{}", auth.client_token);
-    assert_eq!(auth.client_token.len(), 28);
+    assert_eq!(auth.client_token.len(), 32);
     assert_eq!(auth.accessor.len(), 24);
     assert_eq!(auth.policies, ["default", "p1"]);
     assert_eq!(auth.token_policies, auth.policies);

@@ -55,6 +55,30 @@ fn fields_are_those_of_vault() {
 }
 
 #[test]
+fn accessor_leads_to_its_token_until_that_is_revoked_with_a_cohort_or_without() {
+    let server = Server::new();
+    let listed = || data(server.list("auth/token/accessors/").unwrap())["keys"].clone();
+    let before = listed();
+    let ask = |what: &str, accessor: &str| {
+        server.write(&format!("auth/token/{what}-accessor"), &json!({"accessor": accessor}))
+    };
+    for params in [json!({"policies": ["default"]}), json!({}), json!({"id": "chosen"})] {
+        let accessor = auth(server.write("auth/token/create", &params).unwrap()).accessor;
+        server.write("auth/token/tidy", &json!({})).unwrap();
+        work_off(&server);
+        assert_eq!(data(ask("lookup", &accessor).unwrap())["accessor"], accessor);
+        let as_stored = format!("{accessor}~{}", &accessor[20..]);
+        assert!(
+            ask("lookup", &as_stored).is_err(),
+            "a policy that denies one would not see the other"
+        );
+        ask("revoke", &accessor).unwrap();
+        work_off(&server);
+        assert_eq!(listed(), before, "{params}");
+    }
+}
+
+#[test]
 fn accessor_shows_all_but_the_token() {
     let server = Server::new();
     let token = create(&server, &json!({"policies": ["default"]}));
