@@ -20,6 +20,7 @@
 //!   `bao_max=100000`: OpenBao, which takes long to fill, is left out beyond that size.
 //! * `folder=...`: for data; give one on the disk that counts.
 //!
+//! `STRONGROOM_BINARY=/path/to/strongroom` is measured instead of what cargo has built.
 //! `OTHER_BINARY=/path/to/strongroom` adds another build of this program. Figures of two runs are
 //! comparable only on a machine without other work; ratios within one run always are.
 
@@ -49,7 +50,7 @@ mod work;
 
 use std::path::Path;
 
-use nodes::{Certificate, Cluster, Setting};
+use nodes::{Certificate, Cluster, Node, Setting};
 use options::Options;
 use target::Target;
 use work::{Need, Prepared};
@@ -86,11 +87,15 @@ async fn main() {
     if options.growth.is_some() {
         growth::restart(&mut targets).await;
     }
+    if let Some(Target::Vault(own, _)) = targets.first_mut() {
+        own.nodes.iter_mut().for_each(Node::stop);
+    }
 }
 
 fn clusters(options: &Options, folder: &Path) -> Vec<Cluster> {
     let tls = options.tls.then(|| Certificate::new(&folder.join("tls")));
-    let own = Path::new(env!("CARGO_BIN_EXE_strongroom"));
+    let given = std::env::var_os("STRONGROOM_BINARY");
+    let own = given.as_ref().map_or(Path::new(env!("CARGO_BIN_EXE_strongroom")), Path::new);
     let setting = |more| Setting { tls: tls.clone(), more };
     let mut clusters = vec![Cluster::new("strongroom", own, folder, &setting(""))];
     if options.growth.is_some() {

@@ -7,6 +7,7 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use hyper::Method;
+use rustix::process::{Pid, Signal, kill_process};
 use serde_json::{Value, json};
 
 use super::connection::{Address, Certificate, Sender, bytes};
@@ -124,6 +125,15 @@ impl Node {
     /// Spent by the process so far, as Linux counts it.
     pub(crate) fn processor_ticks(&self) -> u64 {
         processor_ticks(self.id())
+    }
+
+    /// As an operator does; a program that counts for a guided build writes its counts then.
+    pub(crate) fn stop(&mut self) {
+        if let Some(mut process) = self.process.take()
+            && kill_process(Pid::from_child(&process), Signal::TERM).is_ok()
+        {
+            drop(process.wait());
+        }
     }
 
     pub(crate) fn kill(&mut self) {
