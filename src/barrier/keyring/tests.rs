@@ -42,6 +42,22 @@ fn records_of_a_cohort_lie_side_by_side_and_no_others() {
     }
 }
 
+/// What is looked for elsewhere than it was stored is lost.
+#[test]
+fn names_are_stored_at_the_checked_in_keys() {
+    struct Sevens;
+    impl Rng for Sevens {
+        fn fill(&self, buffer: &mut [u8]) {
+            buffer.fill(7);
+        }
+    }
+    let keyring = Keyring::generate(&Sevens, NOW);
+    for line in include_str!("../../../tests/golden/stored_keys.txt").lines() {
+        let (stored, path) = line.split_once(' ').unwrap();
+        assert_eq!(format!("{:?}", keyring.stored_key(&Key::new(path.into()))), stored, "{path}");
+    }
+}
+
 #[test]
 fn a_record_opens_nowhere_else() {
     let keyring = Keyring::generate(&SystemRng, NOW);
