@@ -3,6 +3,7 @@
 //! What happens is counted where it happens, through the `metrics` crate. What simply is (sealed
 //! or not, how far behind) is looked up when someone asks, so that it is never stale.
 
+mod events;
 mod names;
 mod process;
 mod text;
@@ -10,7 +11,6 @@ pub mod trace;
 
 pub use names::{Kind, METRICS, Metric};
 
-use std::num::NonZeroU32;
 use std::sync::{Arc, Mutex, OnceLock, PoisonError};
 use std::time::Duration;
 
@@ -18,6 +18,7 @@ use metrics_exporter_prometheus::{Matcher, PrometheusBuilder, PrometheusRecorder
 use serde_json::Value;
 
 use crate::clock::Timestamp;
+use events::{Events, HISTOGRAM_SUFFIX};
 
 /// A summary that is told often. Its handle is kept, because looking one up costs more than using it:
 /// of the recorder that the process had when it was first told something.
@@ -149,7 +150,7 @@ impl Default for Settings {
 /// What a process has counted, and what it looks up.
 pub struct Telemetry {
     settings: Settings,
-    events: Arc<PrometheusRecorder>,
+    events: Arc<Events>,
     sources: Mutex<Vec<Source>>,
 }
 
@@ -160,7 +161,7 @@ impl Telemetry {
     /// # Errors
     /// Where the tables of this program do not fit together.
     pub fn new(settings: Settings) -> Result<Self, BuildError> {
-        let events = recorder()?;
+        let events = Events::new(recorder()?);
         metrics::with_local_recorder(&events, || {
             describe(false);
             for name in SHOWN_AT_ZERO {
@@ -186,9 +187,9 @@ impl Telemetry {
         !self.settings.retention.is_zero()
     }
 
-    /// Moves what was timed into summaries; must be called now and then even if nobody asks.
+    /// Must be called every few seconds, even if nobody asks.
     pub fn upkeep(&self) {
-        self.events.handle().run_upkeep();
+        self.events.upkeep(tokio::time::Instant::now());
     }
 
     /// What `source` sets is shown from now on.
@@ -225,7 +226,7 @@ impl Telemetry {
             let sources = self.sources.lock().unwrap_or_else(PoisonError::into_inner);
             sources.iter().for_each(|source| source());
         });
-        let mut rendered = self.events.handle().render();
+        let mut rendered = self.events.render();
         rendered.push_str(&moment.handle().render());
         Ok(rendered)
     }
@@ -245,10 +246,7 @@ pub struct BuildError(#[from] metrics_exporter_prometheus::BuildError);
 /// for nobody.
 fn recorder() -> Result<PrometheusRecorder, BuildError> {
     let builder = PrometheusBuilder::new()
-        .set_quantiles(&QUANTILES)?
-        .set_bucket_duration(SUMMARY_PERIOD)?
-        .set_bucket_count(SUMMARY_PERIODS)
-        .set_buckets_for_metric(Matcher::Suffix("_seconds".into()), &SECONDS)?;
+        .set_buckets_for_metric(Matcher::Suffix(HISTOGRAM_SUFFIX.into()), &SECONDS)?;
     Ok(builder.build_recorder())
 }
 
@@ -280,14 +278,6 @@ const TTL_LABELS: [(u64, &str); 9] = [
     (7 * 24 * 60 * 60, "7d"),
     (30 * 24 * 60 * 60, "30d"),
 ];
-
-/// Those of Vault, and the least and the greatest, for the JSON form.
-const QUANTILES: [f64; 5] = [0.0, 0.5, 0.9, 0.99, 1.0];
-
-/// Summaries forget after `SUMMARY_PERIODS` of these.
-const SUMMARY_PERIOD: Duration = Duration::from_secs(20);
-
-const SUMMARY_PERIODS: NonZeroU32 = NonZeroU32::MIN.saturating_add(2);
 
 /// Of histograms: from half a millisecond to the longest that a request may take.
 const SECONDS: [f64; 16] = [

@@ -1,0 +1,180 @@
+//! Where what happens is counted: by the exporter, but for summaries.
+//!
+//! Its own are exact to a ten-thousandth, which cannot be set. For that each takes up to 768 KiB, and gives
+//! up what is less than a 700th of the greatest value: one stall, and the median is wrong.
+
+use std::collections::BTreeMap;
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::time::Duration;
+
+use metrics::{
+    Counter, Gauge, Histogram, HistogramFn, Key, KeyName, Metadata, Recorder, SharedString, Unit,
+};
+use metrics_exporter_prometheus::formatting::{
+    sanitize_metric_name, write_help_line, write_metric_line, write_type_line,
+};
+use metrics_exporter_prometheus::{LabelSet, PrometheusRecorder};
+use sketches_ddsketch::{Config, DDSketch};
+use tokio::time::Instant;
+
+pub(super) struct Events {
+    exporter: PrometheusRecorder,
+    /// By their names as Prometheus has them.
+    summaries: Mutex<BTreeMap<String, Family>>,
+    period_begun: Mutex<Instant>,
+}
+
+#[derive(Default)]
+struct Family {
+    about: Option<SharedString>,
+    /// By their labels as they are written.
+    series: BTreeMap<Vec<String>, Arc<Series>>,
+}
+
+struct Series {
+    labels: LabelSet,
+    values: Mutex<Values>,
+}
+
+#[derive(Clone)]
+struct Values {
+    /// The newest first.
+    periods: [DDSketch; PERIODS],
+    /// Of all there ever were.
+    sum: f64,
+    count: u64,
+}
+
+impl Events {
+    pub(super) fn new(exporter: PrometheusRecorder) -> Self {
+        Self { exporter, summaries: Mutex::default(), period_begun: Mutex::new(Instant::now()) }
+    }
+
+    /// Sorts what histograms were told, and lets quantiles forget what is old.
+    pub(super) fn upkeep(&self, now: Instant) {
+        self.exporter.handle().run_upkeep();
+        let mut begun = lock(&self.period_begun);
+        if now < *begun + PERIOD {
+            return;
+        }
+        *begun = now;
+        for series in lock(&self.summaries).values().flat_map(|family| family.series.values()) {
+            let periods = &mut lock(&series.values).periods;
+            periods.rotate_right(1);
+            periods[0] = sketch();
+        }
+    }
+
+    /// In Prometheus' text format.
+    pub(super) fn render(&self) -> String {
+        let mut text = self.exporter.handle().render();
+        let summaries = lock(&self.summaries);
+        for (name, family) in summaries.iter().filter(|(_, family)| !family.series.is_empty()) {
+            if let Some(about) = &family.about {
+                write_help_line(&mut text, name, None, None, about);
+            }
+            write_type_line(&mut text, name, None, None, "summary");
+            family.series.values().for_each(|series| series.render(name, &mut text));
+        }
+        text
+    }
+}
+
+impl Series {
+    fn render(&self, name: &str, text: &mut String) {
+        let Values { periods, sum, count } = lock(&self.values).clone();
+        let mut all = sketch();
+        for period in periods.iter().filter(|period| period.count() > 0) {
+            // Only sketches of other settings are refused.
+            all.merge(period).unwrap_or_default();
+        }
+        let of = |quantile| all.quantile(quantile).ok().flatten().unwrap_or_default();
+        for quantile in QUANTILES {
+            // The least and the greatest are exact.
+            let value = of(quantile).max(of(0.0)).min(of(1.0));
+            write_metric_line(
+                text,
+                name,
+                None,
+                &self.labels,
+                Some(("quantile", quantile)),
+                value,
+                None,
+            );
+        }
+        write_metric_line::<f64, _>(text, name, Some("sum"), &self.labels, None, sum, None);
+        write_metric_line::<f64, _>(text, name, Some("count"), &self.labels, None, count, None);
+    }
+}
+
+impl HistogramFn for Series {
+    fn record(&self, value: f64) {
+        let mut values = lock(&self.values);
+        values.periods[0].add(value);
+        values.sum += value;
+        values.count += 1;
+    }
+}
+
+impl Recorder for Events {
+    fn describe_counter(&self, name: KeyName, unit: Option<Unit>, about: SharedString) {
+        self.exporter.describe_counter(name, unit, about);
+    }
+
+    fn describe_gauge(&self, name: KeyName, unit: Option<Unit>, about: SharedString) {
+        self.exporter.describe_gauge(name, unit, about);
+    }
+
+    fn describe_histogram(&self, name: KeyName, unit: Option<Unit>, about: SharedString) {
+        if name.as_str().ends_with(HISTOGRAM_SUFFIX) {
+            return self.exporter.describe_histogram(name, unit, about);
+        }
+        let name = sanitize_metric_name(name.as_str());
+        lock(&self.summaries).entry(name).or_default().about = Some(about);
+    }
+
+    fn register_counter(&self, key: &Key, metadata: &Metadata<'_>) -> Counter {
+        self.exporter.register_counter(key, metadata)
+    }
+
+    fn register_gauge(&self, key: &Key, metadata: &Metadata<'_>) -> Gauge {
+        self.exporter.register_gauge(key, metadata)
+    }
+
+    fn register_histogram(&self, key: &Key, metadata: &Metadata<'_>) -> Histogram {
+        if key.name().ends_with(HISTOGRAM_SUFFIX) {
+            return self.exporter.register_histogram(key, metadata);
+        }
+        let labels = LabelSet::from_key_and_global(key, &Default::default());
+        let mut summaries = lock(&self.summaries);
+        let family = summaries.entry(sanitize_metric_name(key.name())).or_default();
+        let series = family.series.entry(labels.to_strings().collect()).or_insert_with(|| {
+            let values = Values { periods: std::array::from_fn(|_| sketch()), sum: 0.0, count: 0 };
+            Arc::new(Series { labels, values: Mutex::new(values) })
+        });
+        Histogram::from_arc(Arc::clone(series))
+    }
+}
+
+/// Exact to a hundredth over 17 orders of magnitude, in at most 16 KiB (Masson and others, *DDSketch*, 2019).
+fn sketch() -> DDSketch {
+    DDSketch::new(Config::new(0.01, 2048, 1.0e-9))
+}
+
+fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
+    mutex.lock().unwrap_or_else(PoisonError::into_inner)
+}
+
+/// What is named otherwise is a summary.
+pub(super) const HISTOGRAM_SUFFIX: &str = "_seconds";
+
+/// Those of Vault, and the least and the greatest, for the JSON form.
+const QUANTILES: [f64; 5] = [0.0, 0.5, 0.9, 0.99, 1.0];
+
+/// Quantiles forget after [`PERIODS`] of these.
+const PERIOD: Duration = Duration::from_secs(20);
+
+const PERIODS: usize = 3;
+
+#[cfg(test)]
+mod tests;
