@@ -53,7 +53,7 @@ pub struct Options {
 
 impl Default for Options {
     fn default() -> Self {
-        Self { segment_bytes: 64 << 20, cache_bytes_max: 8 << 20, queue_bytes_max: 128 << 20 }
+        Self { segment_bytes: 64 << 20, cache_bytes_max: 2 << 20, queue_bytes_max: 128 << 20 }
     }
 }
 

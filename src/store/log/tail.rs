@@ -14,7 +14,10 @@ pub(super) struct Tail {
     base: Option<EntryId>,
     /// The index of the first slot.
     first: u64,
-    slots: VecDeque<Slot>,
+    /// Hundreds of thousands: what they have in common is in `runs`.
+    slots: VecDeque<Option<Place>>,
+    /// Each goes on until the next begins; every slot is in one.
+    runs: Vec<Run>,
     cache: VecDeque<Bytes>,
     cache_bytes: usize,
     cache_bytes_max: usize,
@@ -22,11 +25,10 @@ pub(super) struct Tail {
     serial: u64,
 }
 
-struct Slot {
-    term: u64,
-    node: u64,
+/// Entries of one leader, whose serials follow each other.
+struct Run {
+    first: EntryId,
     serial: u64,
-    place: Option<Place>,
 }
 
 /// Where an entry's record is.
@@ -49,6 +51,7 @@ impl Tail {
             base: None,
             first: 0,
             slots: VecDeque::new(),
+            runs: Vec::new(),
             cache: VecDeque::new(),
             cache_bytes: 0,
             cache_bytes_max,
@@ -63,12 +66,10 @@ impl Tail {
 
     /// The newest entry; the base where there is none.
     pub(super) fn last(&self) -> Option<EntryId> {
-        match self.slots.back() {
-            Some(slot) => {
-                let index = self.end() - 1;
-                Some(EntryId { index, term: slot.term, node: slot.node })
-            }
-            None => self.base,
+        if self.slots.is_empty() {
+            self.base
+        } else {
+            self.in_run(self.end() - 1).map(|(id, _)| id)
         }
     }
 
@@ -87,10 +88,14 @@ impl Tail {
         let Entry { id, payload } = entry;
         if self.slots.is_empty() {
             self.first = id.index;
+            self.runs.clear();
         }
         let serial = self.serial;
         self.serial += 1;
-        self.slots.push_back(Slot { term: id.term, node: id.node, serial, place });
+        if self.in_run(id.index) != Some((id, serial)) {
+            self.runs.push(Run { first: id, serial });
+        }
+        self.slots.push_back(place);
         self.cache_bytes += payload.len();
         self.cache.push_back(payload);
         self.evict();
@@ -100,16 +105,18 @@ impl Tail {
     /// Says where the entry is, once it is on disk; `false` where it was truncated or purged.
     pub(super) fn place(&mut self, index: u64, serial: u64, place: Place) -> bool {
         let at = index.checked_sub(self.first).and_then(|at| usize::try_from(at).ok());
-        let slot = at.and_then(|at| self.slots.get_mut(at)).filter(|slot| slot.serial == serial);
+        let at = at.filter(|_| self.in_run(index).is_some_and(|(_, own)| own == serial));
+        let slot = at.and_then(|at| self.slots.get_mut(at));
         let found = slot.is_some();
         if let Some(slot) = slot {
-            slot.place = Some(place);
+            *slot = Some(place);
         }
         found
     }
 
     /// Removes what comes after `index`; everything where it is `None`.
     pub(super) fn truncate_after(&mut self, index: Option<u64>) {
+        self.runs.retain(|run| Some(run.first.index) <= index);
         while !self.slots.is_empty() && Some(self.end() - 1) > index {
             self.slots.pop_back();
             if let Some(payload) = self.cache.pop_back() {
@@ -130,6 +137,7 @@ impl Tail {
             self.slots.pop_front();
             self.first += 1;
         }
+        self.runs.drain(..self.run_of(self.first).unwrap_or_default());
         self.base = Some(upto);
     }
 
@@ -140,11 +148,11 @@ impl Tail {
         let uncached = self.slots.len() - self.cache.len();
         self.slots.range(skipped..).zip(start..).enumerate().map_while(
             move |(at, (slot, index))| {
-                let id = EntryId { index, term: slot.term, node: slot.node };
+                let (id, _) = self.in_run(index)?;
                 let cached = (skipped + at).checked_sub(uncached).and_then(|at| self.cache.get(at));
                 match cached {
                     Some(payload) => Some(Found::Cached(Entry { id, payload: payload.clone() })),
-                    None => slot.place.map(|place| Found::Stored(id, place)),
+                    None => slot.map(|place| Found::Stored(id, place)),
                 }
             },
         )
@@ -154,7 +162,7 @@ impl Tail {
     pub(super) fn evict(&mut self) {
         while self.cache_bytes > self.cache_bytes_max {
             let oldest = self.slots.len() - self.cache.len();
-            if self.slots.get(oldest).is_none_or(|slot| slot.place.is_none()) {
+            if self.slots.get(oldest).is_none_or(Option::is_none) {
                 return;
             }
             self.drop_oldest_payload();
@@ -165,6 +173,16 @@ impl Tail {
         if let Some(payload) = self.cache.pop_front() {
             self.cache_bytes -= payload.len();
         }
+    }
+
+    fn run_of(&self, index: u64) -> Option<usize> {
+        self.runs.partition_point(|run| run.first.index <= index).checked_sub(1)
+    }
+
+    /// Id and serial of the entry there, or of one that would go on with the last run.
+    fn in_run(&self, index: u64) -> Option<(EntryId, u64)> {
+        let run = self.runs.get(self.run_of(index)?)?;
+        Some((EntryId { index, ..run.first }, run.serial + (index - run.first.index)))
     }
 
     /// The index after the last slot.

@@ -67,3 +67,35 @@ fn truncation_and_purge_keep_cache_and_slots_together() {
     tail.push(entry(10), None);
     assert_eq!(found(&tail, 10), [(10, true)]);
 }
+
+proptest::proptest! {
+    #[test]
+    fn each_entry_keeps_its_leader_and_its_serial(
+        steps in proptest::collection::vec((0..6, 0..3_u64), 0..60),
+    ) {
+        let (mut tail, mut kept) = (Tail::new(usize::MAX), Vec::<(EntryId, u64)>::new());
+        for (step, number) in steps {
+            match (step, kept.get(number as usize).map(|(id, _)| *id)) {
+                (0, Some(at)) => {
+                    tail.truncate_after(Some(at.index));
+                    kept.truncate(number as usize + 1);
+                }
+                (1, Some(at)) => {
+                    tail.purge(at);
+                    kept.drain(..=number as usize);
+                }
+                _ => {
+                    let id = EntryId { term: number / 2, ..id(tail.next().unwrap_or(1)) };
+                    kept.push((id, tail.push(Entry { id, ..entry(0) }, None)));
+                }
+            }
+            assert_eq!(tail.last(), kept.last().map(|(id, _)| *id).or(tail.base()));
+            assert!(tail.runs.len() <= kept.len() + 1);
+            for (id, serial) in &kept {
+                let found = tail.from(id.index).next();
+                assert!(matches!(found, Some(Found::Cached(entry)) if entry.id == *id));
+                assert!(tail.place(id.index, *serial, place(0)));
+            }
+        }
+    }
+}
