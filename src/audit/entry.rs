@@ -242,7 +242,7 @@ impl Writing<'_> {
         match &reply.body {
             // What is in the wrapping is not answered.
             _ if reply.wrap_info.is_some() => None,
-            Body::Empty => None,
+            Body::Empty | Body::Forwarded(_) => None,
             Body::Data(data) if counts => Some(self.data(&counted(data), clear)),
             Body::Data(data) | Body::Bare(Value::Object(data)) => Some(self.data(data, clear)),
             Body::Bare(other) => {

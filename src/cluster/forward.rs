@@ -12,7 +12,7 @@ use crate::proto::forward as proto;
 use crate::proto::forward::Operation as EncodedOperation;
 use crate::record::{Numbers, OriginId, RequestId};
 use crate::request::wire::{
-    Malformed, decode_error, decode_reply, encode_error, encode_reply, parse,
+    Malformed, decode_error, decode_forwarded, encode_error, encode_reply, parse,
 };
 use crate::request::{Error, Operation, Reply, Request};
 use crate::secret::Secret;
@@ -177,7 +177,7 @@ pub(super) fn encode_answer(outcome: Outcome, applied: u64) -> proto::Answer {
 pub(super) fn decode_answer(answer: proto::Answer) -> Result<Outcome, ForwardError> {
     use proto::answer::Result as Encoded;
     Ok(match answer.result.ok_or(ForwardError::Malformed("answer"))? {
-        Encoded::Reply(reply) => Outcome::Answered(Ok(decode_reply(reply)?)),
+        Encoded::Reply(reply) => Outcome::Answered(Ok(decode_forwarded(reply)?)),
         Encoded::Error(error) => Outcome::Answered(Err(decode_error(error)?)),
         Encoded::NotActive(_) => Outcome::NotActive,
     })

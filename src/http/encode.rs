@@ -3,11 +3,11 @@
 use bytes::Bytes;
 use hyper::StatusCode;
 use hyper::header::{self, HeaderMap, HeaderName, HeaderValue};
-use serde::{Serialize, Serializer};
-use serde_json::{Map, Value, json};
+use serde::Serialize;
+use serde_json::{Value, json};
 
 use super::status::{Connection, Refusal};
-use crate::request::{self, Body, Error, Operation, Reply};
+use crate::request::{self, Body, Error, Operation, Params, Reply, wire};
 
 /// What an answer's form depends on beside the answer.
 #[derive(Debug)]
@@ -26,18 +26,24 @@ pub(super) struct Encoded {
 }
 
 pub(super) fn outcome(outcome: Result<Reply, Error>, asked: &Asked) -> Encoded {
+    let is_told_by_data = asked.operation.lists() || copies_data(&asked.path);
+    let outcome = match outcome {
+        Ok(reply) if is_told_by_data => wire::with_data_read(reply).map_err(Error::internal),
+        outcome => outcome,
+    };
     match outcome {
         Ok(reply) => self::reply(reply, asked),
         // As in Vault: without a newline at the end.
         Err(Error::NotFoundWith(reply)) => {
-            let mut reply = *reply;
+            let reply = *reply;
             let status = status(reply.status.unwrap_or(404));
             let headers = headers_of(&reply);
-            let (mut headers, body) = match std::mem::take(&mut reply.body) {
+            let (mut headers, body) = match reply.body {
                 Body::Raw(raw) => (with_content_type(headers, &raw.content_type), raw.bytes),
                 Body::Bare(value) => (headers, to_bytes(&value, Newline::Without)),
-                Body::Data(data) => (headers, envelope(reply, Some(data), asked, Newline::Without)),
-                Body::Empty => (headers, envelope(reply, None, asked, Newline::Without)),
+                Body::Data(_) | Body::Forwarded(_) | Body::Empty => {
+                    (headers, envelope(reply, asked, Newline::Without))
+                }
             };
             headers.entry(header::CONTENT_TYPE).or_insert(JSON);
             Encoded { status, headers, body }
@@ -94,7 +100,7 @@ pub(super) fn text(body: &'static str) -> Encoded {
     }
 }
 
-fn reply(mut reply: Reply, asked: &Asked) -> Encoded {
+fn reply(reply: Reply, asked: &Asked) -> Encoded {
     let is_read =
         asked.operation.lists() || matches!(asked.operation, Operation::Header | Operation::Read);
     if reply.is_empty() && reply.status.is_none() {
@@ -109,27 +115,21 @@ fn reply(mut reply: Reply, asked: &Asked) -> Encoded {
     let code = reply.status;
     // As in Vault: what names its status itself is written without a newline at the end.
     let newline = if code.is_some() { Newline::Without } else { Newline::With };
-    let (default, body) = match std::mem::take(&mut reply.body) {
+    let (default, body) = match reply.body {
         Body::Raw(raw) => {
             headers = with_content_type(headers, &raw.content_type);
             (200, raw.bytes)
         }
         Body::Bare(value) => (200, to_bytes(&value, Newline::With)),
         Body::Empty if reply.is_empty() => (204, Bytes::new()),
-        Body::Empty => {
-            let default = if lists_nothing(&reply, None, asked) { 404 } else { 200 };
-            (default, envelope(reply, None, asked, newline))
-        }
-        Body::Data(data) => {
-            if lists_nothing(&reply, Some(&data), asked) && code.is_none() {
-                if reply.warnings.is_empty() {
-                    return with_headers(refusal(&Refusal::from(&Error::NotFound)), headers);
-                }
-                (404, envelope(reply, Some(data), asked, newline))
-            } else {
-                (200, envelope(reply, Some(data), asked, newline))
+        Body::Empty if lists_nothing(&reply, None, asked) => (404, envelope(reply, asked, newline)),
+        Body::Data(ref data) if lists_nothing(&reply, Some(data), asked) && code.is_none() => {
+            if reply.warnings.is_empty() {
+                return with_headers(refusal(&Refusal::from(&Error::NotFound)), headers);
             }
+            (404, envelope(reply, asked, newline))
         }
+        Body::Data(_) | Body::Forwarded(_) | Body::Empty => (200, envelope(reply, asked, newline)),
     };
     let status = status(code.unwrap_or(default));
     headers.entry(header::CONTENT_TYPE).or_insert(JSON);
@@ -137,7 +137,7 @@ fn reply(mut reply: Reply, asked: &Asked) -> Encoded {
     Encoded { status, headers, body }
 }
 
-fn lists_nothing(reply: &Reply, data: Option<&Map<String, Value>>, asked: &Asked) -> bool {
+fn lists_nothing(reply: &Reply, data: Option<&Params>, asked: &Asked) -> bool {
     asked.operation.lists()
         && reply.wrap_info.is_none()
         && match data.and_then(|data| data.get("keys")) {
@@ -153,37 +153,22 @@ enum Newline {
     Without,
 }
 
-/// The order of keys is part of the interface: shells cut it apart.
-fn envelope(
-    reply: Reply,
-    data: Option<Map<String, Value>>,
-    asked: &Asked,
-    newline: Newline,
-) -> Bytes {
+fn envelope(reply: Reply, asked: &Asked, newline: Newline) -> Bytes {
     // A wrapped answer shows nothing of what is in the wrapping.
-    let (reply, data, request_id) = if reply.wrap_info.is_some() {
-        (Reply { auth: None, lease: None, ..reply }, None, "")
-    } else {
-        (reply, data, asked.request_id.as_str())
-    };
-    let copied = if copies_data(&asked.path) { data.clone() } else { None };
-    let fields = request::envelope(reply, data, request_id);
-    let Some(mut body) = copied else { return to_bytes(&Fields(&fields), newline) };
-    for (name, value) in fields {
+    if reply.wrap_info.is_some() {
+        let shown = Reply { auth: None, lease: None, body: Body::Empty, ..reply };
+        return ended(request::envelope(&shown, ""), newline);
+    }
+    let text = request::envelope(&reply, &asked.request_id);
+    if copies_data(&asked.path)
+        && let (Body::Data(mut body), Ok(members)) = (reply.body, wire::parse::<Params>(&text))
+    {
         // Of a copied key with the same name only the envelope's value stays, in its own place.
-        body.shift_remove(name);
-        body.insert(name.to_owned(), value);
+        body.retain(|name, _| !members.contains_key(name));
+        body.extend(members);
+        return to_bytes(&body, newline);
     }
-    to_bytes(&body, newline)
-}
-
-/// An object of these members, in their order.
-struct Fields<'f>(&'f [(&'static str, Value)]);
-
-impl Serialize for Fields<'_> {
-    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
-        serializer.collect_map(self.0.iter().map(|(name, value)| (name, value)))
-    }
+    ended(text, newline)
 }
 
 /// Paths whose data stood at the top level before there was an envelope: old clients still read it
@@ -256,17 +241,16 @@ fn status(code: u16) -> StatusCode {
 }
 
 fn to_bytes(value: &impl Serialize, newline: Newline) -> Bytes {
-    let mut text = Vec::with_capacity(USUAL_BYTES);
     // What has text for names can always be written.
-    drop(serde_json::to_writer(&mut text, value));
+    ended(serde_json::to_vec(value).unwrap_or_default(), newline)
+}
+
+fn ended(mut text: Vec<u8>, newline: Newline) -> Bytes {
     if newline == Newline::With {
         text.push(b'\n');
     }
     Bytes::from(text)
 }
-
-/// Most answers fit: each time that a buffer grows it is copied, and the old one wiped.
-const USUAL_BYTES: usize = 2048;
 
 const JSON: HeaderValue = HeaderValue::from_static("application/json");
 

@@ -4,7 +4,7 @@
 use std::time::Duration;
 
 use bytes::Bytes;
-use serde_json::{Map, Value};
+use serde_json::Value;
 
 use super::Pipeline;
 use crate::auth::token::{TokenStore, Wrapped, home};
@@ -151,25 +151,22 @@ pub(super) fn refuse_token(
 
 /// As the client would have got it, and of which type it is.
 fn content(reply: &Reply, request_id: &str) -> (Bytes, String) {
-    let json = |value: &Value| (Bytes::from(value.to_string()), JSON.to_owned());
-    match &reply.body {
-        Body::Raw(raw) => (raw.bytes.clone(), raw.content_type.clone()),
-        Body::Bare(value) => json(value),
-        Body::Data(data) => json(&enveloped(reply, Some(data.clone()), request_id)),
-        Body::Empty => json(&enveloped(reply, None, request_id)),
-    }
-}
-
-fn enveloped(reply: &Reply, data: Option<Map<String, Value>>, request_id: &str) -> Value {
+    let body = match &reply.body {
+        Body::Raw(raw) => return (raw.bytes.clone(), raw.content_type.clone()),
+        Body::Bare(value) => return (value.to_string().into(), JSON.to_owned()),
+        Body::Data(data) => Body::Data(data.clone()),
+        Body::Forwarded(data) => Body::Forwarded(data.clone()),
+        Body::Empty => Body::Empty,
+    };
     let bare = Reply {
+        body,
         warnings: reply.warnings.clone(),
         auth: reply.auth.clone(),
         lease: reply.lease.clone(),
         mount_type: reply.mount_type.clone(),
         ..Reply::default()
     };
-    let fields = envelope(bare, data, request_id).map(|(name, value)| (name.to_owned(), value));
-    Value::Object(fields.into_iter().collect())
+    (envelope(&bare, request_id).into(), JSON.to_owned())
 }
 
 /// Whoever gave the token away can revoke what is in it by this.
@@ -189,7 +186,7 @@ fn lists_nothing(reply: &Reply) -> bool {
     let keys = match &reply.body {
         Body::Data(data) => data.get("keys"),
         Body::Empty => None,
-        Body::Bare(_) | Body::Raw(_) => return false,
+        Body::Bare(_) | Body::Forwarded(_) | Body::Raw(_) => return false,
     };
     reply.warnings.is_empty() && keys.and_then(Value::as_array).is_none_or(|keys| keys.is_empty())
 }

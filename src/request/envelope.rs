@@ -1,71 +1,105 @@
 //! Vault's envelope around what a handler answers: as clients read it, and as a wrapping token
-//! keeps it.
+//! keeps it. The order of its members is part of the interface: shells cut it apart.
 
-use std::time::Duration;
+use serde::Serialize;
 
-use serde_json::{Map, Value, json};
+use super::reply::{Auth, Body, Reply, WrapInfo};
 
-use super::reply::{Auth, Reply, WrapInfo};
-
-/// The envelope's fields in their order, which is part of the interface: shells cut it apart.
-/// `data` is what the reply's body held.
-pub fn envelope(
-    reply: Reply,
-    data: Option<Map<String, Value>>,
-    request_id: &str,
-) -> [(&'static str, Value); 9] {
-    let lease = reply.lease.unwrap_or_default();
-    [
-        ("request_id", Value::from(request_id)),
-        ("lease_id", Value::from(lease.id)),
-        ("renewable", Value::from(lease.renewable)),
-        ("lease_duration", seconds(lease.ttl)),
-        ("data", data.map_or(Value::Null, Value::Object)),
-        ("wrap_info", reply.wrap_info.as_deref().map_or(Value::Null, wrap_info)),
-        ("warnings", if reply.warnings.is_empty() { Value::Null } else { reply.warnings.into() }),
-        ("auth", reply.auth.as_deref().map_or(Value::Null, auth)),
-        ("mount_type", Value::from(reply.mount_type)),
-    ]
+/// As JSON. A body that stands outside the envelope is left out.
+pub fn envelope(reply: &Reply, request_id: &str) -> Vec<u8> {
+    let mut text = Vec::with_capacity(USUAL_BYTES);
+    let lease = reply.lease.as_deref();
+    let mut object = Object::begin(&mut text);
+    object.add("request_id", request_id);
+    object.add("lease_id", lease.map_or("", |lease| &lease.id));
+    object.add("renewable", lease.is_some_and(|lease| lease.renewable));
+    object.add("lease_duration", lease.map_or(0, |lease| lease.ttl.as_secs()));
+    match &reply.body {
+        Body::Data(data) => object.add("data", data),
+        Body::Forwarded(data) => object.member("data").extend_from_slice(data),
+        Body::Empty | Body::Bare(_) | Body::Raw(_) => object.add("data", NULL),
+    }
+    object.nest("wrap_info", reply.wrap_info.as_deref(), wrap_info);
+    object.add("warnings", Some(&reply.warnings).filter(|warnings| !warnings.is_empty()));
+    object.nest("auth", reply.auth.as_deref(), auth);
+    object.add("mount_type", &reply.mount_type);
+    object.end();
+    text
 }
 
-fn auth(auth: &Auth) -> Value {
-    let mut fields = Map::new();
-    let mut add = |name: &str, value: Value| drop(fields.insert(name.to_owned(), value));
-    add("client_token", json!(auth.client_token));
-    add("accessor", json!(auth.accessor));
-    add("policies", json!(auth.policies));
+fn auth(object: &mut Object<'_>, auth: &Auth) {
+    object.add("client_token", &auth.client_token);
+    object.add("accessor", &auth.accessor);
+    object.add("policies", &auth.policies);
     if !auth.token_policies.is_empty() {
-        add("token_policies", json!(auth.token_policies));
+        object.add("token_policies", &auth.token_policies);
     }
     if !auth.identity_policies.is_empty() {
-        add("identity_policies", json!(auth.identity_policies));
+        object.add("identity_policies", &auth.identity_policies);
     }
-    let metadata = if auth.metadata.is_empty() { Value::Null } else { json!(auth.metadata) };
-    add("metadata", metadata);
-    add("lease_duration", seconds(auth.ttl));
-    add("renewable", json!(auth.renewable));
-    add("entity_id", json!(auth.entity_id));
-    add("token_type", json!(auth.token_type));
-    add("orphan", json!(auth.orphan));
-    add("mfa_requirement", Value::Null);
-    add("num_uses", json!(auth.num_uses));
-    Value::Object(fields)
+    object.add("metadata", Some(&auth.metadata).filter(|metadata| !metadata.is_empty()));
+    object.add("lease_duration", auth.ttl.as_secs());
+    object.add("renewable", auth.renewable);
+    object.add("entity_id", &auth.entity_id);
+    object.add("token_type", auth.token_type);
+    object.add("orphan", auth.orphan);
+    object.add("mfa_requirement", NULL);
+    object.add("num_uses", auth.num_uses);
 }
 
-fn wrap_info(wrapping: &WrapInfo) -> Value {
-    let mut fields = Map::new();
-    let mut add = |name: &str, value: Value| drop(fields.insert(name.to_owned(), value));
-    add("token", json!(wrapping.token));
-    add("accessor", json!(wrapping.accessor));
-    add("ttl", seconds(wrapping.ttl));
-    add("creation_time", json!(wrapping.creation_time.rfc3339()));
-    add("creation_path", json!(wrapping.creation_path));
+fn wrap_info(object: &mut Object<'_>, wrapping: &WrapInfo) {
+    object.add("token", &wrapping.token);
+    object.add("accessor", &wrapping.accessor);
+    object.add("ttl", wrapping.ttl.as_secs());
+    object.add("creation_time", wrapping.creation_time.rfc3339());
+    object.add("creation_path", &wrapping.creation_path);
     if let Some(accessor) = wrapping.wrapped_accessor.as_ref().filter(|text| !text.is_empty()) {
-        add("wrapped_accessor", json!(accessor));
+        object.add("wrapped_accessor", accessor);
     }
-    Value::Object(fields)
 }
 
-fn seconds(duration: Duration) -> Value {
-    Value::from(duration.as_secs())
+/// An object that is being written. serde takes what is JSON already only with the feature `raw_value`,
+/// which would give a meaning to one more name in what clients send.
+struct Object<'t> {
+    text: &'t mut Vec<u8>,
+    has_members: bool,
 }
+
+impl<'t> Object<'t> {
+    fn begin(text: &'t mut Vec<u8>) -> Self {
+        text.push(b'{');
+        Self { text, has_members: false }
+    }
+
+    /// Where its value goes. `name` needs no escape.
+    fn member(&mut self, name: &'static str) -> &mut Vec<u8> {
+        if std::mem::replace(&mut self.has_members, true) {
+            self.text.push(b',');
+        }
+        self.text.push(b'"');
+        self.text.extend_from_slice(name.as_bytes());
+        self.text.extend_from_slice(b"\":");
+        self.text
+    }
+
+    fn add(&mut self, name: &'static str, value: impl Serialize) {
+        // What has text for names can always be written.
+        drop(serde_json::to_writer(self.member(name), &value));
+    }
+
+    fn nest<T>(&mut self, name: &'static str, of: Option<&T>, fill: fn(&mut Object<'_>, &T)) {
+        let Some(of) = of else { return self.add(name, NULL) };
+        let mut inner = Object::begin(self.member(name));
+        fill(&mut inner, of);
+        inner.end();
+    }
+
+    fn end(self) {
+        self.text.push(b'}');
+    }
+}
+
+const NULL: Option<bool> = None;
+
+/// Most answers fit: each time that a buffer grows it is copied, and the old one wiped.
+const USUAL_BYTES: usize = 2048;

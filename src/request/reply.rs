@@ -35,6 +35,9 @@ pub enum Body {
     Empty,
     /// In the envelope, as `data`.
     Data(Map<String, Value>),
+    /// [`Self::Data`] as the active node has written it, after audit: a standby passes it on unread.
+    /// No handler answers so.
+    Forwarded(Bytes),
     /// The whole body, as it is: `sys/health`, `sys/seal-status` and their like.
     Bare(Value),
     Raw(RawBody),

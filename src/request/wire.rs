@@ -24,6 +24,7 @@ pub fn encode_reply(reply: &Reply) -> proto::Reply {
     let body = match &reply.body {
         Body::Empty => None,
         Body::Data(data) => Some(EncodedBody::Data(json(data))),
+        Body::Forwarded(data) => Some(EncodedBody::Data(data.clone())),
         Body::Bare(value) => Some(EncodedBody::Bare(json(value))),
         Body::Raw(RawBody { content_type, bytes }) => {
             let (content_type, bytes) = (content_type.clone(), bytes.clone());
@@ -75,12 +76,29 @@ fn decode_then(then: EncodedThen) -> Then {
     }
 }
 
+fn decode_reply(reply: proto::Reply) -> Result<Reply, Malformed> {
+    decode_forwarded(reply).and_then(with_data_read)
+}
+
+/// With [`Body::Data`] in the place of [`Body::Forwarded`].
+///
+/// # Errors
+/// Where that is no object.
+pub fn with_data_read(mut reply: Reply) -> Result<Reply, Malformed> {
+    if let Body::Forwarded(data) = &reply.body {
+        reply.body = Body::Data(parse(data)?);
+    }
+    Ok(reply)
+}
+
+/// A reply that is only passed on: its data is [`Body::Forwarded`].
+///
 /// # Errors
 /// Where the message is not one of [`encode_reply`].
-pub fn decode_reply(reply: proto::Reply) -> Result<Reply, Malformed> {
+pub fn decode_forwarded(reply: proto::Reply) -> Result<Reply, Malformed> {
     let body = match reply.body {
         None => Body::Empty,
-        Some(EncodedBody::Data(bytes)) => Body::Data(parse(&bytes)?),
+        Some(EncodedBody::Data(bytes)) => Body::Forwarded(bytes),
         Some(EncodedBody::Bare(bytes)) => Body::Bare(parse(&bytes)?),
         Some(EncodedBody::Raw(raw)) => {
             Body::Raw(RawBody { content_type: raw.content_type, bytes: raw.bytes })

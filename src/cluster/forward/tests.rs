@@ -162,6 +162,7 @@ fn a_reply_arrives_as_it_was_given() {
         let answer = encode_answer(Outcome::Answered(Ok(reply)), 1).encode_to_vec();
         let answer = proto::Answer::decode(answer.as_slice()).unwrap();
         let Outcome::Answered(Ok(got)) = decode_answer(answer).unwrap() else { panic!() };
+        let got = crate::request::wire::with_data_read(got).unwrap();
         assert_eq!(format!("{got:?}"), shown);
     }
     let answer = encode_answer(Outcome::NotActive, 1);

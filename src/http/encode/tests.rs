@@ -222,3 +222,19 @@ fn errors_are_written_with_their_status_and_no_other_key() {
     let reply = Reply { body: Body::Data(Map::new()), ..Reply::default() };
     assert_eq!(outcome(Ok(reply), &asked(Operation::Update, "a")).status, 200);
 }
+
+#[test]
+fn what_a_standby_passes_on_unread_is_answered_as_by_the_active_node() {
+    use crate::request::wire::{decode_forwarded, encode_reply};
+    for (operation, path, value) in [
+        (Operation::Read, "kv/a", json!({ "b": [1, null], "\"": "ä\n" })),
+        (Operation::Read, "sys/mounts", json!({ "kv/": {}, "data": 1 })),
+        (Operation::List, "kv/", json!({ "keys": ["a"] })),
+        (Operation::List, "kv/", json!({ "keys": [] })),
+    ] {
+        let (reply, asked) = (data(value), asked(operation, path));
+        let passed = outcome(Ok(decode_forwarded(encode_reply(&reply)).unwrap()), &asked);
+        let own = outcome(Ok(reply), &asked);
+        assert_eq!((passed.status, text(&passed)), (own.status, text(&own)), "{path}");
+    }
+}

@@ -18,6 +18,7 @@ use std::time::Duration;
 
 use serde_json::{Value, json};
 use strongroom::config::Config;
+use strongroom::request::wire::with_data_read;
 use strongroom::request::{Body, Error, Operation, Request};
 use strongroom::secret::Secret;
 use strongroom::server::{self, Replicated, Running};
@@ -80,6 +81,7 @@ impl Node {
         };
         // On the heap: test threads have little stack.
         let reply = Box::pin(self.running.node.service.answer(request)).await.outcome?;
+        let reply = with_data_read(reply).unwrap();
         let body = match reply.body {
             Body::Data(data) => Value::Object(data),
             Body::Bare(value) => value,

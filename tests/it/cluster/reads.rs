@@ -7,6 +7,7 @@ use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use serde_json::{Value, json};
 use strongroom::http::Answer;
+use strongroom::request::wire::with_data_read;
 use strongroom::request::{Body, Error, Operation, Request};
 use strongroom::secret::Secret;
 
@@ -29,7 +30,9 @@ async fn send(
         headers: headers.collect::<BTreeMap<_, _>>(),
         ..Request::default()
     };
-    Box::pin(node.running.node.service.answer(request)).await
+    let mut answer = Box::pin(node.running.node.service.answer(request)).await;
+    answer.outcome = answer.outcome.map(|reply| with_data_read(reply).unwrap());
+    answer
 }
 
 async fn read(node: &Node, path: &str, token: &str, headers: &[(&str, &str)]) -> Answer {

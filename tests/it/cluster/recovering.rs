@@ -5,6 +5,7 @@ use std::sync::Arc;
 
 use serde_json::{Value, json};
 use strongroom::http::{Answer, Handler as _, Upload};
+use strongroom::request::wire::with_data_read;
 use strongroom::request::{Body, Error, Operation, Request};
 use strongroom::secret::Secret;
 use strongroom::server::Entrance;
@@ -24,7 +25,7 @@ async fn load(node: &Node, root: &str, archive: &[u8]) -> Result<Value, Error> {
         ..Request::default()
     };
     let Answer { outcome, .. } = entrance.handle(request, Some(Upload::new(whole(archive)))).await;
-    match outcome?.body {
+    match with_data_read(outcome?).unwrap().body {
         Body::Data(data) => Ok(Value::Object(data)),
         other => panic!("{other:?}"),
     }
