@@ -115,7 +115,7 @@ impl Pipeline {
     ) -> Result<Reply, Error> {
         match &reply.then {
             Some(Then::RenewLease { mount, id, increment }) => {
-                self.renew_lease(txn, request, mount, id, *increment).await
+                Box::pin(self.renew_lease(txn, request, mount, id, *increment)).await
             }
             Some(Then::RenewToken { name, token, increment }) => {
                 // Its method is its namespace's, which may be one above.
@@ -123,7 +123,7 @@ impl Pipeline {
                 let bare = name.split_once('@').map_or(name.as_str(), |(bare, _)| bare);
                 txn.enter(&place_of(&of));
                 let asked = (request, answers);
-                let renewed = self.renew_token(txn, asked, bare, token, *increment).await;
+                let renewed = Box::pin(self.renew_token(txn, asked, bare, token, *increment)).await;
                 txn.enter(&here);
                 renewed
             }
@@ -237,7 +237,7 @@ impl Pipeline {
         {
             identities.refresh_groups(&entity.id, &found.mount_accessor, names)?;
         }
-        identities.tell(&mut auth)?;
+        identities.tell(&mut auth, None)?;
         let warnings = granted.warning.into_iter().collect();
         Ok(Reply { auth: Some(auth.into()), warnings, ..Reply::default() })
     }

@@ -97,7 +97,7 @@ fn extend(call: &mut Call<'_>, found: &Named, increment: Seconds) -> Result<Repl
         TokenStore::new(&mut call.storage).extend(&found.name, entry, granted.ttl, now)?;
     let mut auth = auth(&renewed, found.id.clone(), granted.ttl);
     let home = home::of_name(call.storage.home(), &found.name);
-    call.storage.core_of(&home, |core| IdentityStore::new(core).tell(&mut auth))?;
+    call.storage.core_of(&home, |core| IdentityStore::new(core).tell(&mut auth, None))?;
     Ok(Reply {
         auth: Some(auth.into()),
         warnings: granted.warning.into_iter().collect(),
