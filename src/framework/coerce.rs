@@ -53,30 +53,30 @@ impl Fields {
     ///
     /// # Errors
     /// [`Error::BadRequest`] that names the field. The value is not told: it may be a secret.
-    pub fn coerce(&self, params: Params) -> Result<(Params, Vec<String>), Error> {
+    pub fn coerce(&self, mut params: Params) -> Result<(Params, Vec<String>), Error> {
         if self.open {
             return Ok((params, Vec::new()));
         }
-        let (mut known, mut ignored) = (Map::new(), Vec::new());
-        for (name, value) in params {
-            let Some(kind) = self.fields.get(&name) else {
-                ignored.push(name);
-                continue;
-            };
-            if value.is_null() {
-                continue;
+        let mut ignored = Vec::new();
+        params.retain(|name, value| {
+            let is_known = self.fields.contains_key(name);
+            if !is_known {
+                ignored.push(name.clone());
             }
-            let coerced = coerce(*kind, value).ok_or_else(|| {
+            is_known && !value.is_null()
+        });
+        for (name, value) in &mut params {
+            let Some(kind) = self.fields.get(name) else { continue };
+            *value = coerce(*kind, value.take()).ok_or_else(|| {
                 Error::BadRequest(format!(
                     "Field validation failed: error converting input for field {name:?}: \
                      expected {}",
                     kind.expected()
                 ))
             })?;
-            known.insert(name, coerced);
         }
         ignored.sort_unstable();
-        Ok((known, ignored))
+        Ok((params, ignored))
     }
 }
 

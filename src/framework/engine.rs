@@ -141,7 +141,6 @@ pub trait Mount: LeaseHooks + Send + Sync {
         &'c self,
         context: Context<'c>,
         path: &'c str,
-        params: Params,
     ) -> BoxFuture<'c, Result<Option<bool>, Error>>;
 
     fn handle<'c>(
@@ -173,7 +172,8 @@ impl<S: Send + Sync + 'static> Mount for Open<S> {
     }
 
     fn find(&self, path: &str) -> Option<Found> {
-        self.find(path).map(|(route, _)| Found {
+        let found = self.engine.routes.iter().find(|(template, _)| template.matches(path));
+        found.map(|(_, route)| Found {
             access: route.access,
             needs: route.needs,
             acts_outside: route.acts_outside,
@@ -229,7 +229,6 @@ impl<S: Send + Sync + 'static> Mount for Open<S> {
         &'c self,
         context: Context<'c>,
         path: &'c str,
-        params: Params,
     ) -> BoxFuture<'c, Result<Option<bool>, Error>> {
         Box::pin(async move {
             let Some((route, captures)) = self.find(path) else {
@@ -238,9 +237,8 @@ impl<S: Send + Sync + 'static> Mount for Open<S> {
             let Some(handler) = &route.exists else {
                 return Ok(None);
             };
-            let (params, _) = merge(params, captures);
             let mut call = context.call(&self.state);
-            handler.run(&mut call, params).await.map(|(exists, _)| Some(exists))
+            handler.run(&mut call, captures).await.map(|(exists, _)| Some(exists))
         })
     }
 
@@ -299,6 +297,9 @@ impl<'c> Context<'c> {
 
 /// What the path captured wins; the names of what it replaced are told.
 pub(super) fn merge(params: Params, captures: Params) -> (Params, Vec<String>) {
+    if params.is_empty() {
+        return (captures, Vec::new());
+    }
     let mut merged = params;
     let mut replaced = Vec::new();
     for (name, value) in captures {

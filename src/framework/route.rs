@@ -184,7 +184,8 @@ impl<S: Send + Sync + 'static> Route<S> {
         self
     }
 
-    /// Tells create from update: for policies that grant one and not the other.
+    /// Tells create from update: for policies that grant one and not the other. The input is what
+    /// the path captures: a body has no say in which capability it needs.
     #[must_use]
     pub fn exists<I: Input>(
         mut self,

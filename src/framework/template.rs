@@ -35,18 +35,28 @@ impl Template {
 
     /// A trailing slash matters to what remains only: `data/{path...}` captures it.
     pub fn captures(&self, path: &str) -> Option<Map<String, Value>> {
+        let mut captures = Map::new();
+        self.walk(path, |name, value| drop(captures.insert(name.into(), value.into())))?;
+        Some(captures)
+    }
+
+    /// Whether there are [`Self::captures`].
+    pub fn matches(&self, path: &str) -> bool {
+        self.walk(path, |_, _| ()).is_some()
+    }
+
+    fn walk(&self, path: &str, mut capture: impl FnMut(&str, &str)) -> Option<()> {
         // Most routes of a table end here.
         if matches!(self.0.first(), Some(Segment::Literal(first)) if !path.starts_with(first)) {
             return None;
         }
         let mut rest = Some(path);
-        let mut captures = Map::new();
         for (at, segment) in self.0.iter().enumerate() {
             if let Segment::Rest(name) = segment {
                 let end = self.0.get(at + 1..).unwrap_or_default();
                 let middle = before(rest.unwrap_or_default(), end)?;
-                captures.insert((*name).into(), middle.into());
-                return Some(captures);
+                capture(name, middle);
+                return Some(());
             }
             let (head, tail) = match rest?.split_once('/') {
                 Some((head, tail)) => (head, Some(tail)),
@@ -54,14 +64,12 @@ impl Template {
             };
             match segment {
                 Segment::Literal(literal) if *literal == head => {}
-                Segment::Capture(name) if !head.is_empty() => {
-                    captures.insert((*name).into(), head.into());
-                }
+                Segment::Capture(name) if !head.is_empty() => capture(name, head),
                 _ => return None,
             }
             rest = tail;
         }
-        rest.is_none_or(str::is_empty).then_some(captures)
+        rest.is_none_or(str::is_empty).then_some(())
     }
 
     /// The names captured, in order.

@@ -298,8 +298,10 @@ impl Pipeline {
         }
         let outcome = match outcome {
             Ok(_) if asked == Asked::Verdict => guarded(act).await,
-            Ok(reply) => Box::pin(self.finish(reply, &known.place(), deadline)).await,
-            Err(error) => Err(error),
+            Ok(reply) if reply.then.is_some() => {
+                Box::pin(self.finish(reply, &known.place(), deadline)).await
+            }
+            outcome => outcome,
         };
         self.measured.request(&known, begun.elapsed());
         measured::tell(&mut span, &known, &outcome);
@@ -443,7 +445,7 @@ impl Pipeline {
         };
         let prefix = target.prefix_for(caller);
         let context = self.context(txn, &prefix, target, caller, request);
-        match target.mount.exists(context, &target.path, request.params.clone()).await {
+        match target.mount.exists(context, &target.path).await {
             Ok(Some(false)) => Ok(Operation::Create),
             Ok(_) => Ok(Operation::Update),
             // What is wrong with a request is the handler's to say, once it may run.

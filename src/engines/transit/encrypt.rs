@@ -8,7 +8,7 @@ use serde_json::{Map, Value, json};
 
 use super::batch::{Item, Items, joined, split};
 use super::key::Key;
-use super::keys::{Wanted, make};
+use super::keys::{Name, Wanted, make};
 use crate::framework::Call;
 use crate::request::{Error, Operation, Reply};
 use crate::secret::Secret;
@@ -38,7 +38,7 @@ pub(super) struct Encrypt {
 }
 
 /// Whether the key is there: who may not create it gets no new one.
-pub(super) async fn exists(call: &mut Call<'_>, input: Encrypt) -> Result<bool, Error> {
+pub(super) async fn exists(call: &mut Call<'_>, input: Name) -> Result<bool, Error> {
     Key::exists(call, &input.name)
 }
 
@@ -52,7 +52,7 @@ pub(super) async fn encrypt(call: &mut Call<'_>, input: Encrypt) -> Result<Reply
     ]);
     let items = Items::new(single, input.batch_input, input.partial_failure_response_code)?;
     let key = match Key::find(call, &input.name).await? {
-        Some(_) => Key::load(call, &input.name).await?,
+        Some(key) => key.in_use()?,
         None if call.request.operation == Operation::Update => {
             if super::settings::Settings::load(call)?.disable_upsert {
                 return Err(Error::bad_request(super::key::NO_KEY));

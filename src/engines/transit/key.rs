@@ -78,11 +78,16 @@ impl Key {
     /// # Errors
     /// [`Error::BadRequest`] where there is none.
     pub(super) async fn load(call: &mut Call<'_>, name: &str) -> Result<Arc<Self>, Error> {
-        let key = Self::find(call, name).await?.ok_or_else(|| Error::bad_request(NO_KEY))?;
-        if key.soft_deleted {
+        Self::find(call, name).await?.ok_or_else(|| Error::bad_request(NO_KEY))?.in_use()
+    }
+
+    /// # Errors
+    /// [`Error::BadRequest`] where it is soft-deleted.
+    pub(super) fn in_use(self: Arc<Self>) -> Result<Arc<Self>, Error> {
+        if self.soft_deleted {
             return Err(Error::bad_request("the key is soft-deleted: restore it to use it"));
         }
-        Ok(key)
+        Ok(self)
     }
 
     /// As [`Self::load`], whatever became of it.
