@@ -1,4 +1,6 @@
 //! One try of a request: either it commits what it did, or it left nothing.
+//!
+//! What few requests do is boxed: a future is as large as all that may ever be in it, and is copied and wiped whole.
 
 use tokio::time::Instant;
 
@@ -25,11 +27,7 @@ impl Pipeline {
         known.forget(request);
         let mut txn = match begun {
             Begun::Fresh(txn) => *txn,
-            Begun::Before(outcome) => {
-                self.know_again(request, known).await?;
-                let placed = known.placed.clone();
-                return self.repeated(placed.as_deref().unwrap_or(request), known, outcome).await;
-            }
+            Begun::Before(before) => return Box::pin(self.again(request, known, before)).await,
         };
         known.devices = self.audit.follow(&mut txn.scope(ROOT_CORE))?;
         let resolved = namespace::resolve(&mut txn, &request.namespace, &request.path)?;
@@ -60,9 +58,9 @@ impl Pipeline {
         if refusal.is_some() || acts_outside {
             revoke_spent(&mut txn, spent, known)?;
             if refusal.is_none() {
-                refusal = self.write_down(&mut txn, request, known, target).await;
+                refusal = Box::pin(self.write_down(&mut txn, request, known, target)).await;
             }
-            if let Some(ended) = self.commit_first(txn, request, known, refusal).await? {
+            if let Some(ended) = Box::pin(self.commit_first(txn, request, known, refusal)).await? {
                 return Ok(ended);
             }
             txn = self.begin_again(known).await?;
@@ -85,12 +83,24 @@ impl Pipeline {
         known.afterwards = txn.take_afterwards();
         if acts_outside && txn.wrote_nothing() {
             self.lockouts.settle(known, &outcome);
-            return Ok(self.keep_outcome(request, known, outcome).await);
+            return Ok(Box::pin(self.keep_outcome(request, known, outcome)).await);
         }
         if !acts_outside {
             revoke_spent(&mut txn, spent, known)?;
         }
         self.commit_last(txn, request, known, (target, acts_outside), outcome).await
+    }
+
+    /// Of a request that has taken effect before.
+    async fn again(
+        &self,
+        request: &Request,
+        known: &mut Known,
+        outcome: Box<Result<Reply, Error>>,
+    ) -> Result<Attempt, Error> {
+        self.know_again(request, known).await?;
+        let placed = known.placed.clone();
+        self.repeated(placed.as_deref().unwrap_or(request), known, outcome).await
     }
 
     /// Does what is asked for, and notes what has become of an act outside. What failed leaves
@@ -153,7 +163,7 @@ impl Pipeline {
         outcome: Result<Reply, Error>,
     ) -> Result<Attempt, Error> {
         let committed = if acts_outside {
-            self.commit_act(txn, request, known, &outcome).await
+            Box::pin(self.commit_act(txn, request, known, &outcome)).await
         } else {
             self.commit(txn, request, known, (Step::Result, Some(&outcome))).await
         };
@@ -162,7 +172,7 @@ impl Pipeline {
             Err(error) if acts_outside => {
                 // Where another node leads, it is settled there.
                 if !matches!(error, Error::LeadershipLost | Error::NotActive) {
-                    self.give_up_unless_kept(known).await;
+                    Box::pin(self.give_up_unless_kept(known)).await;
                 }
                 return Err(error.once_begun());
             }
@@ -171,14 +181,14 @@ impl Pipeline {
         match committed {
             // It was done outside, and must not be said to stand where its lease does not.
             Commit::Conflict(_) | Commit::NoRoom if acts_outside => {
-                self.give_up(known).await;
+                Box::pin(self.give_up(known)).await;
                 let outcome = outcome.and_then(|_| Err(outrun()));
-                Ok(self.keep_outcome(request, known, outcome).await)
+                Ok(Box::pin(self.keep_outcome(request, known, outcome)).await)
             }
             before @ Commit::Before if acts_outside => {
                 // It came too late to be taken.
-                self.give_up_unless_kept(known).await;
-                self.unsettled(before, request, known).await
+                Box::pin(self.give_up_unless_kept(known)).await;
+                Box::pin(self.unsettled(before, request, known)).await
             }
             stands @ Commit::Stands => {
                 self.count_lease(&stands, known, target, &outcome);
@@ -186,7 +196,7 @@ impl Pipeline {
                 self.lockouts.unlock(request, &outcome);
                 Ok(Attempt::Done(Box::new(outcome)))
             }
-            other => self.unsettled(other, request, known).await,
+            other => Box::pin(self.unsettled(other, request, known)).await,
         }
     }
 
@@ -215,7 +225,7 @@ impl Pipeline {
                 Ok(None)
             }
             (Commit::Stands, Some(refused)) => Ok(Some(Attempt::Done(Box::new(refused)))),
-            (other, _) => self.unsettled(other, request, known).await.map(Some),
+            (other, _) => Box::pin(self.unsettled(other, request, known)).await.map(Some),
         }
     }
 }

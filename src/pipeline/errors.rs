@@ -21,10 +21,13 @@ pub(super) fn log_error(error: LogError) -> Error {
 
 /// What an engine does, where even a panic is an outcome: what it had written is rolled back, and
 /// what it may have done outside is given up, as after an error.
-pub(crate) async fn guarded<T>(work: impl Future<Output = Result<T, Error>>) -> Result<T, Error> {
+pub(crate) fn guarded<T>(
+    work: impl Future<Output = Result<T, Error>>,
+) -> impl Future<Output = Result<T, Error>> {
     // What it may have left half-way is its transaction's alone, which an error ends.
-    let outcome = AssertUnwindSafe(work).catch_unwind().await;
-    outcome.unwrap_or_else(|_| Err(Error::internal(PANICKED)))
+    let outcome = AssertUnwindSafe(work).catch_unwind();
+    // An `async fn` would hold `work` twice.
+    outcome.map(|outcome| outcome.unwrap_or_else(|_| Err(Error::internal(PANICKED))))
 }
 
 const PANICKED: &str = "the handler panicked: standard error says where";

@@ -134,7 +134,7 @@ impl Pipeline {
         if left.is_zero() {
             return (Err(Error::Unavailable(HELD_UP.into())), Acted::Failed);
         }
-        match tokio::time::timeout(left, run).await {
+        match tokio::time::timeout(left, Box::pin(run)).await {
             Ok(Ok(reply)) => (Ok(reply), Acted::Done),
             // It would be run again, and must not be.
             Ok(Err(Error::Conflict)) => (Err(outrun()), Acted::Failed),

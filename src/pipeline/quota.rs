@@ -46,7 +46,7 @@ impl Pipeline {
         let Some(quotas) = self.limiter.quotas(txn)? else {
             return Ok(());
         };
-        let role = self.login_role(txn, request, target, &quotas).await?;
+        let role = Box::pin(self.login_role(txn, request, target, &quotas)).await?;
         match self.limiter.judge(&quotas, request, (target, role.as_deref()), txn.now()) {
             Ok(headers) => {
                 known.rate_headers = Some(headers);

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeSet;
 use std::sync::Weak;
+use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use metrics::counter;
@@ -87,6 +88,12 @@ impl RaftLog {
         metrics.membership_config.nodes().map(member).collect()
     }
 
+    /// Where its peers reach a node; `None` where it is no member.
+    pub fn cluster_address(&self, id: u64) -> Option<String> {
+        let members = self.raft.server_metrics().borrow_watched().membership_config.clone();
+        members.membership().get_node(&id).map(|info| info.cluster_address.clone())
+    }
+
     /// Whether no vote is left without this node's: also once a change that is half done is whole.
     pub fn is_last_voter(&self, id: u64) -> bool {
         let membership = self.raft.metrics().borrow_watched().membership_config.clone();
@@ -139,20 +146,17 @@ impl RaftLog {
 
     /// Whether too few voters have disk space left to make a quorum.
     pub fn is_disk_full(&self) -> bool {
+        // Who has said nothing is not known to lack it.
+        let mut low = self.statuses.low_on_disk();
+        low.extend(self.own.disk_low.load(Ordering::Relaxed).then_some(self.id));
+        if low.is_empty() {
+            return false;
+        }
         let metrics = self.raft.server_metrics().borrow_watched().clone();
-        let statuses = self.statuses.all();
-        let own = self.own.status(0);
-        let has_space = |id: &u64| {
-            if *id == self.id {
-                return !own.disk_low;
-            }
-            // Who has said nothing is not known to lack it.
-            statuses.get(id).is_none_or(|heard| !heard.status.disk_low)
-        };
         let configurations = metrics.membership_config.get_joint_config();
         configurations.iter().any(|voters| {
             let enough = voters.len() / 2 + 1;
-            voters.iter().filter(|id| has_space(id)).count() < enough
+            voters.iter().filter(|id| !low.contains(id)).count() < enough
         })
     }
 

@@ -121,6 +121,10 @@ impl Statuses {
         self.lock().clone()
     }
 
+    pub(super) fn low_on_disk(&self) -> Vec<u64> {
+        self.lock().iter().filter(|(_, heard)| heard.status.disk_low).map(|(id, _)| *id).collect()
+    }
+
     /// Forgets those that are no members.
     pub(super) fn retain(&self, is_member: impl Fn(u64) -> bool) {
         self.lock().retain(|node, _| is_member(*node));

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use futures_util::future::BoxFuture;
-use metrics::{counter, histogram};
+use metrics::counter;
 use tokio::sync::{Semaphore, SemaphorePermit};
 use tokio::time::{Instant, timeout, timeout_at};
 
@@ -33,8 +33,8 @@ use crate::request::{Error, Operation, Reply, Request};
 use crate::rng::Rng;
 use crate::router::Target;
 use crate::secret::Secret;
-use crate::telemetry::milliseconds;
 use crate::telemetry::trace::{Span, Step};
+use crate::telemetry::{Summary, milliseconds};
 
 pub struct Service {
     pub(super) control: Arc<Control>,
@@ -49,13 +49,14 @@ pub struct Service {
 }
 
 /// Where one try of a request ended.
+#[expect(clippy::large_enum_variant, reason = "nearly every one is the large one")]
 enum Try {
     Done(Result<Reply, Error>),
     /// Nothing was done, or it may have been and the log knows: the next active node is to be
     /// asked.
-    Again(Request, Doubt),
+    Again(Doubt),
     /// No active node has seen it.
-    Unseen(Request),
+    Unseen,
 }
 
 /// Whether a request may have taken effect.
@@ -80,18 +81,18 @@ impl Service {
     }
 
     /// Here, or on the active node; while there is none, the request waits.
-    pub async fn answer(&self, request: Request) -> Answer {
+    pub async fn answer(&self, mut request: Request) -> Answer {
         let _at_work = self.control.process.enter(&request, self.control.now());
         let reads = |path| is_at(&request.path, path) && request.operation == Operation::Read;
         let (watches, saves) = (reads(MONITOR), reads(SNAPSHOT));
         let watches = watches.then(|| request.params.clone());
         let mut span = Span::begin("request", Step::Whole, &request.id);
-        let mut answer = self.route(request).await;
+        let mut answer = self.route(&mut request).await;
         if let Err(error) = &answer.outcome {
             span.fail(error.case());
         }
         if saves && answer.outcome.is_ok() && answer.redirect.is_none() {
-            match self.control.backup().await {
+            match Box::pin(self.control.backup()).await {
                 Ok((download, bytes)) => {
                     answer.headers.insert(backup::BYTES_HEADER.into(), bytes.to_string());
                     answer.download = Some(download);
@@ -114,7 +115,7 @@ impl Service {
         answer
     }
 
-    async fn route(&self, request: Request) -> Answer {
+    async fn route(&self, request: &mut Request) -> Answer {
         let local = self.pipeline.router.system(&request.path);
         if !request.namespace.is_empty()
             && let Some(refusal) = namespace::refusal_in_header(&request.path)
@@ -125,16 +126,16 @@ impl Service {
         if let Some(target) = &local
             && needs == Some(Needs::Nothing)
         {
-            return self.pipeline.local(&request, target).await.into();
+            return Box::pin(self.pipeline.local(request, target)).await.into();
         }
-        if let Err(error) = self.opens(&request).await {
-            let is_done = matches!(error, Error::Sealed) && seals(&request);
+        if let Err(error) = self.opens(request).await {
+            let is_done = matches!(error, Error::Sealed) && seals(request);
             return if is_done { Ok(Reply::default()) } else { Err(error) }.into();
         }
-        let outcome = match self.read_here(&request).await {
+        let outcome = match self.read_here(request).await {
             Some(outcome) => outcome,
             None => {
-                if let Some(redirect) = self.redirected(&request).await {
+                if let Some(redirect) = self.redirected(request).await {
                     return redirect;
                 }
                 let verdict = local.filter(|_| needs == Some(Needs::Verdict));
@@ -149,7 +150,7 @@ impl Service {
     /// Of `sys/metrics`, for everyone, sealed or not.
     pub async fn open_metrics(&self, request: Request) -> Answer {
         match self.pipeline.router.system(&request.path) {
-            Some(target) => self.pipeline.local(&request, &target).await.into(),
+            Some(target) => Box::pin(self.pipeline.local(&request, &target)).await.into(),
             None => Err(Error::UnsupportedPath).into(),
         }
     }
@@ -191,7 +192,7 @@ impl Service {
 
     /// Tries until an active node has answered the request, or its time is over. However often it
     /// is sent, the log knows it by its id.
-    async fn held(&self, mut request: Request, verdict: Option<&Target>) -> Result<Reply, Error> {
+    async fn held(&self, request: &mut Request, verdict: Option<&Target>) -> Result<Reply, Error> {
         // Counts as answered once this returns.
         let number = request.known_as.is_none().then(|| self.origin.number());
         if let Some(number) = &number {
@@ -205,9 +206,8 @@ impl Service {
             match self.once(request, verdict).await {
                 Try::Done(Err(Error::Sealed)) => return Err(given_up(doubt, Error::Sealed)),
                 Try::Done(outcome) => return outcome,
-                Try::Unseen(back) => request = back,
-                Try::Again(back, doubted) => {
-                    request = back;
+                Try::Unseen => {}
+                Try::Again(doubted) => {
                     doubt = doubt.max(doubted);
                     // A leader that nobody follows has worked on nothing.
                     let is_alone = self.control.consensus.role() == Role::Active
@@ -255,17 +255,17 @@ impl Service {
         self.control.consensus.replicated().is_some_and(|node| node.raft().is_isolated())
     }
 
-    async fn once(&self, request: Request, verdict: Option<&Target>) -> Try {
+    async fn once(&self, request: &mut Request, verdict: Option<&Target>) -> Try {
         match self.control.consensus.role() {
             Role::Active => {
                 self.pipeline.note_finished(self.origin.id, &self.origin.finished());
-                match self.handle(&request, verdict).await {
-                    Err(Error::NotActive) => Try::Again(request, Doubt::No),
-                    Err(Error::LeadershipLost) => Try::Again(request, Doubt::Yes),
+                match self.handle(request, verdict).await {
+                    Err(Error::NotActive) => Try::Again(Doubt::No),
+                    Err(Error::LeadershipLost) => Try::Again(Doubt::Yes),
                     outcome => Try::Done(outcome),
                 }
             }
-            Role::Standby(None) => Try::Unseen(request),
+            Role::Standby(None) => Try::Unseen,
             Role::Standby(Some(leader)) => Box::pin(self.forward(&leader, request, verdict)).await,
         }
     }
@@ -276,16 +276,21 @@ impl Service {
         self.check_seen(request).await?;
         let Some(target) = verdict else { return self.pipeline.handle(request).await };
         Box::pin(self.pipeline.judge(request)).await?;
-        self.pipeline.local(request, target).await
+        Box::pin(self.pipeline.local(request, target)).await
     }
 
-    async fn forward(&self, leader: &Leader, request: Request, verdict: Option<&Target>) -> Try {
+    async fn forward(
+        &self,
+        leader: &Leader,
+        request: &mut Request,
+        verdict: Option<&Target>,
+    ) -> Try {
         let system = self.pipeline.router.system(&request.path);
         let acts_outside =
             system.and_then(|target| target.found).is_some_and(|found| found.acts_outside);
         let finished = self.origin.finished_beside(request.known_as);
         let forwarded = Forwarded {
-            request,
+            request: std::mem::take(request),
             wanted: if verdict.is_some() { Wanted::Verdict } else { Wanted::Answer },
             remaining: FORWARD_MAX,
             hops: 1,
@@ -322,30 +327,32 @@ impl Service {
         if !matches!(answered, Ok(Outcome::Answered(_))) {
             self.origin.put_back(&forwarded.finished);
         }
-        histogram!("ha.rpc.client.forward").record(milliseconds(begun.elapsed()));
+        FORWARD.record(milliseconds(begun.elapsed()));
         if answered.is_err() {
             span.fail("no answer");
             counter!("ha.rpc.client.forward.errors").increment(1);
         }
-        let request = forwarded.request;
+        *request = forwarded.request;
         match answered {
             Ok(Outcome::Answered(outcome)) => match (outcome, verdict) {
                 // Allowed and audited there: it is this node that acts.
-                (Ok(_), Some(target)) => Try::Done(self.pipeline.local(&request, target).await),
-                (Err(Error::LeadershipLost), _) => Try::Again(request, Doubt::Yes),
+                (Ok(_), Some(target)) => {
+                    Try::Done(Box::pin(self.pipeline.local(request, target)).await)
+                }
+                (Err(Error::LeadershipLost), _) => Try::Again(Doubt::Yes),
                 (outcome, _) => Try::Done(outcome),
             },
-            Ok(Outcome::NotActive) => Try::Again(request, Doubt::No),
-            Err(ForwardError::NotSent(_)) => Try::Unseen(request),
+            Ok(Outcome::NotActive) => Try::Again(Doubt::No),
+            Err(ForwardError::NotSent(_)) => Try::Unseen,
             Err(ForwardError::Refused(_)) => {
                 // It stays so until someone unseals a node or another leads: each try is a
                 // handshake, and many requests may be held.
                 let mut roles = self.control.consensus.roles();
                 roles.mark_unchanged();
                 drop(timeout(REFUSED_PAUSE, roles.changed()).await);
-                Try::Unseen(request)
+                Try::Unseen
             }
-            Err(ForwardError::Unknown(_)) => Try::Again(request, Doubt::Yes),
+            Err(ForwardError::Unknown(_)) => Try::Again(Doubt::Yes),
             Err(error @ ForwardError::TooLarge) => Try::Done(Err(Error::Failed(error.to_string()))),
             Err(error) => Try::Done(Err(Error::internal(error))),
         }
@@ -385,7 +392,7 @@ impl Service {
             match forwarded.wanted {
                 Wanted::Answer => self.pipeline.handle_in(&forwarded.request, term).await,
                 Wanted::Verdict => {
-                    let judged = self.pipeline.judge_in(&forwarded.request, term).await;
+                    let judged = Box::pin(self.pipeline.judge_in(&forwarded.request, term)).await;
                     judged.map(|()| Reply::default())
                 }
             }
@@ -408,13 +415,8 @@ fn told(outcome: Result<Reply, Error>) -> Outcome {
 impl Service {
     /// The address of a node, for audit; its id where it is no member any more.
     pub(super) fn address_of(&self, id: String) -> String {
-        let members = self.control.consensus.replicated().map(|node| node.raft().configuration());
-        let members = members.into_iter().flatten();
-        let address = members
-            .filter(|member| member.id.to_string() == id)
-            .map(|member| member.info.cluster_address)
-            .next();
-        address.unwrap_or(id)
+        let node = self.control.consensus.replicated();
+        node.and_then(|node| node.raft().cluster_address(id.parse().ok()?)).unwrap_or(id)
     }
 }
 
@@ -460,7 +462,8 @@ impl Handler for Entrance {
                 (Some(service), Some(upload)) if restores(&request) => {
                     Box::pin(service.restore(request, upload)).await
                 }
-                (Some(service), upload) => match with_body(request, upload).await {
+                (Some(service), None) => service.answer(request).await,
+                (Some(service), Some(upload)) => match with_body(request, upload).await {
                     Ok(request) => service.answer(request).await,
                     Err(error) => Err(error).into(),
                 },
@@ -546,6 +549,8 @@ pub(super) fn is_at(path: &str, route: &str) -> bool {
 fn seals(request: &Request) -> bool {
     request.operation == Operation::Update && is_at(&request.path, "sys/seal")
 }
+
+static FORWARD: Summary = Summary::new("ha.rpc.client.forward");
 
 /// What is sent as it is logged, once the request is allowed.
 const MONITOR: &str = "sys/monitor";

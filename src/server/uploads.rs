@@ -20,11 +20,7 @@ use crate::http::{Answer, Upload};
 use crate::request::{BINARY_BODY, Error, Operation, Reply, Request};
 
 /// A body that is no parameters becomes one, so that it goes wherever the request does.
-pub(super) async fn with_body(
-    mut request: Request,
-    upload: Option<Upload>,
-) -> Result<Request, Error> {
-    let Some(mut upload) = upload else { return Ok(request) };
+pub(super) async fn with_body(mut request: Request, mut upload: Upload) -> Result<Request, Error> {
     let mut body = Vec::new();
     while let Some(chunk) = upload.chunk().await.map_err(Error::internal)? {
         if body.len() + chunk.len() > BINARY_BYTES_MAX {
