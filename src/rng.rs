@@ -1,5 +1,7 @@
 //! The only source of randomness.
 
+use std::sync::{Mutex, PoisonError};
+
 /// Fills buffers with bytes that nobody can predict. Tests use a seeded one.
 pub trait Rng: Send + Sync {
     fn fill(&self, buffer: &mut [u8]);
@@ -35,6 +37,32 @@ impl dyn Rng + '_ {
     }
 }
 
+/// For several draws in a row, at the cost of one system call. No byte is given out twice. Not to be kept:
+/// a machine that is cloned meanwhile would give out the same.
+pub struct DrawnAhead<'r> {
+    source: &'r dyn Rng,
+    left: Mutex<Vec<u8>>,
+}
+
+impl<'r> DrawnAhead<'r> {
+    /// What is wanted beyond `bytes` is drawn then.
+    pub fn new(source: &'r dyn Rng, bytes: usize) -> Self {
+        let mut left = vec![0; bytes];
+        source.fill(&mut left);
+        Self { source, left: Mutex::new(left) }
+    }
+}
+
+impl Rng for DrawnAhead<'_> {
+    fn fill(&self, buffer: &mut [u8]) {
+        let mut left = self.left.lock().unwrap_or_else(PoisonError::into_inner);
+        match left.len().checked_sub(buffer.len()) {
+            Some(rest) => buffer.copy_from_slice(left.drain(rest..).as_slice()),
+            None => self.source.fill(buffer),
+        }
+    }
+}
+
 /// The operating system's generator.
 pub struct SystemRng;
 
@@ -47,3 +75,6 @@ impl Rng for SystemRng {
 
 pub(crate) const BASE62: &[u8; 62] =
     b"0123456789ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz";
+
+#[cfg(test)]
+mod tests;

@@ -177,7 +177,9 @@ impl Keyring {
         key: &Key,
         plaintext: &[u8],
     ) -> Result<(StoredKey, Ciphertext), SealError> {
-        let stored = self.stored_key(key);
+        // What is written without being read is seldom asked for soon: it takes no other's place.
+        let known = self.fixed.records.peek(key.path());
+        let stored = known.map_or_else(|| self.hash_key(key), |located| located.key);
         let name = key.name().as_bytes();
         let length = u16::try_from(name.len()).map_err(|_| SealError::NameTooLong)?.to_be_bytes();
         let sealed = self.seal(rng, &[], &stored.0, &[&length, name, plaintext])?;

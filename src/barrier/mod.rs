@@ -14,12 +14,13 @@ use bytes::Bytes;
 use tokio::time::Instant;
 
 use crate::clock::Timestamp;
+use crate::crypto::NONCE_BYTES;
 use crate::log::Point;
 use crate::record::{
     Ciphertext, Header, Numbers, RequestId, Restore, SealedBatch, Write as SealedWrite,
 };
 use crate::request::Error;
-use crate::rng::Rng;
+use crate::rng::{DrawnAhead, Rng};
 use crate::telemetry::Summary;
 use crate::txn::{Batch, RecordCache, Txn, Write};
 use snapshot::Opened;
@@ -129,6 +130,8 @@ impl Barrier {
         let occupied = batch.occupied.iter().map(|directory| keyring.stored_directory(directory));
         let (reads, directories, occupied) =
             (reads.collect(), directories.collect(), occupied.collect());
+        let puts = batch.writes.values().filter(|write| matches!(write, Write::Put(_)));
+        let nonces = DrawnAhead::new(self.rng.as_ref(), puts.count() * NONCE_BYTES);
         let mut writes = Vec::with_capacity(batch.writes.len());
         for (key, write) in &batch.writes {
             writes.push(match write {
@@ -139,7 +142,7 @@ impl Barrier {
                 Write::Put(plain) => {
                     let _timed = PUT.time();
                     let (key, value) = keyring
-                        .seal_record(self.rng.as_ref(), key, plain.expose())
+                        .seal_record(&nonces, key, plain.expose())
                         .map_err(Error::internal)?;
                     SealedWrite { key, value: Some(value) }
                 }

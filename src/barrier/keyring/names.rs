@@ -76,6 +76,11 @@ impl<T: Copy> Names<T> {
         computed
     }
 
+    pub(super) fn peek(&self, name: &str) -> Option<T> {
+        let known = self.place(name)?.lock().unwrap_or_else(PoisonError::into_inner);
+        known.as_ref().filter(|known| **known.name == *name).map(|known| known.computed)
+    }
+
     /// Puts something else in the place of what is known of a name, while it is there.
     fn renew(&self, name: &str, computed: T) {
         let Some(place) = self.place(name) else { return };
