@@ -11,7 +11,7 @@ mod scope;
 pub use afterwards::Afterwards;
 pub use cache::RecordCache;
 pub use finish::{Batch, Work};
-pub use scope::{Page, Scope, check_path, place_of};
+pub use scope::{Page, Scope, check_path, is_default, place_of};
 
 use std::borrow::Cow;
 use std::collections::{BTreeMap, BTreeSet};

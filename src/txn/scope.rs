@@ -367,6 +367,11 @@ pub fn place_of(home: &str) -> String {
     if home == ROOT { "root/".to_owned() } else { format!("ns/{home}/") }
 }
 
+/// For `skip_serializing_if`: what is not set would be half of many a record.
+pub fn is_default<T: Default + PartialEq>(value: &T) -> bool {
+    *value == T::default()
+}
+
 /// The root namespace, where others have a UUID.
 const ROOT: &str = "root";
 

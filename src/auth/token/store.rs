@@ -16,7 +16,7 @@ use crate::request::{Error, Params, TokenType};
 use crate::rng::Rng;
 use crate::secret::Secret;
 use crate::telemetry::Summary;
-use crate::txn::{Page, Scope};
+use crate::txn::{Page, Scope, is_default};
 
 /// What is kept of a service token. The token itself is not: only a digest of it, as a name.
 /// A batch token is such an entry, sealed.
@@ -491,29 +491,24 @@ impl TokenEntry {
     }
 }
 
-/// What is not set would be half of a token's record.
-fn is_default<T: Default + PartialEq>(value: &T) -> bool {
-    *value == T::default()
-}
-
 pub(super) fn id_key(name: &str) -> String {
-    format!("{TOKENS}/{name}")
+    [TOKENS, "/", name].concat()
 }
 
 pub(super) fn accessor_key(stored: &str) -> String {
-    format!("{ACCESSORS}/{stored}")
+    [ACCESSORS, "/", stored].concat()
 }
 
 pub(super) fn children_directory(parent: &str) -> String {
-    format!("token/parent/{parent}")
+    ["token/parent/", parent].concat()
 }
 
 pub(super) fn child_key(parent: &str, name: &str) -> String {
-    format!("{}/{}/{name}", children_directory(parent), bucket(name))
+    [&children_directory(parent), "/", bucket(name), "/", name].concat()
 }
 
 pub(super) fn expiry_id(name: &str) -> String {
-    format!("{EXPIRY_KIND}{name}")
+    [EXPIRY_KIND, name].concat()
 }
 
 fn disabled_key(mount_accessor: &str) -> String {

@@ -9,7 +9,7 @@ use super::{AtPath, readable, writable};
 use crate::clock::Timestamp;
 use crate::duration::SignedDuration;
 use crate::framework::Call;
-use crate::request::{Error, Reply};
+use crate::request::{Error, Reply, Request};
 
 #[derive(Deserialize, JsonSchema)]
 pub(super) struct ReadData {
@@ -133,7 +133,7 @@ pub(super) struct WriteData {
 
 pub(super) async fn write(call: &mut Call<'_>, input: WriteData) -> Result<Reply, Error> {
     let path = writable(call, input.path)?;
-    let data = given(call, input.data.as_ref())?;
+    let data = given(call.request, input.data.as_ref())?;
     let cas = cas(input.options.as_ref())?;
     let mut secret = match Secret::load_to_change(&mut call.storage, call.rng, &path)? {
         Some(secret) => secret,
@@ -141,14 +141,14 @@ pub(super) async fn write(call: &mut Call<'_>, input: WriteData) -> Result<Reply
     };
     let config = Config::load(&mut call.storage)?;
     check(cas, &config, &secret)?;
-    let number = secret.add(&mut call.storage, call.now, &config, &data)?;
+    let number = secret.add(&mut call.storage, call.now, &config, data)?;
     secret.save(&mut call.storage, &path)?;
     Ok(Reply::data(secret.shown(number).unwrap_or_default()))
 }
 
 pub(super) async fn patch(call: &mut Call<'_>, input: WriteData) -> Result<Reply, Error> {
     let path = writable(call, input.path)?;
-    let patch = given(call, input.data.as_ref())?;
+    let patch = given(call.request, input.data.as_ref())?.clone();
     let cas = cas(input.options.as_ref())?;
     let mut secret =
         Secret::load_to_change(&mut call.storage, call.rng, &path)?.ok_or(Error::NotFound)?;
@@ -183,14 +183,14 @@ pub(super) async fn delete(call: &mut Call<'_>, input: AtPath) -> Result<Reply, 
 
 /// As in Vault, null is data; none at all is an error. What the client sent, not what was made of
 /// it for the handler: on that way a number `-0` becomes `0`.
-fn given(call: &Call<'_>, data: Option<&Value>) -> Result<Value, Error> {
+fn given<'r>(request: &'r Request, data: Option<&'r Value>) -> Result<&'r Value, Error> {
     match data {
         Some(data @ Value::Object(_)) => {
-            let sent = call.request.params.get("data").filter(|sent| sent.is_object());
-            Ok(sent.unwrap_or(data).clone())
+            let sent = request.params.get("data").filter(|sent| sent.is_object());
+            Ok(sent.unwrap_or(data))
         }
         Some(_) => Err(not_object("data")),
-        None if call.request.params.contains_key("data") => Ok(Value::Null),
+        None if request.params.contains_key("data") => Ok(&Value::Null),
         None => Err(Error::bad_request("no data provided")),
     }
 }

@@ -10,7 +10,7 @@ use super::rotation::Rotation;
 use crate::clock::Timestamp;
 use crate::request::{Error, Params};
 use crate::rng::Rng;
-use crate::txn::Scope;
+use crate::txn::{Scope, is_default};
 
 /// All that is known of a secret, but its data: one record.
 #[derive(Clone, Debug, Default, Deserialize, Serialize)]
@@ -20,14 +20,19 @@ pub(super) struct Secret {
     /// 0: none was written yet.
     pub(super) current_version: u64,
     /// 0 until the first was pruned, as Vault shows it.
+    #[serde(default, skip_serializing_if = "is_default")]
     pub(super) oldest_version: u64,
     pub(super) created: Timestamp,
     pub(super) updated: Timestamp,
     /// 0: the mount's.
+    #[serde(default, skip_serializing_if = "is_default")]
     pub(super) max_versions: u64,
+    #[serde(default, skip_serializing_if = "is_default")]
     pub(super) cas_required: bool,
     /// Seconds; 0: the mount's.
+    #[serde(default, skip_serializing_if = "is_default")]
     pub(super) delete_version_after: i64,
+    #[serde(default, skip_serializing_if = "is_default")]
     pub(super) custom_metadata: BTreeMap<String, String>,
     pub(super) versions: BTreeMap<u64, Version>,
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -38,8 +43,10 @@ pub(super) struct Secret {
 pub(super) struct Version {
     created: Timestamp,
     /// Past: deleted. To come: deletes itself then.
+    #[serde(default, skip_serializing_if = "is_default")]
     pub(super) deletion: Option<Timestamp>,
     /// Its data is gone for good.
+    #[serde(default, skip_serializing_if = "is_default")]
     pub(super) destroyed: bool,
 }
 
@@ -147,13 +154,20 @@ impl Secret {
         let deletion = config.deletion_time(now, self.delete_version_after);
         self.versions.insert(number, Version::new(now, deletion));
         self.updated = now;
-        mount.put(&self.version_key(number), data)?;
+        let key = self.version_key(number);
+        // What a transaction has seen, no node looks up again. It changes with the secret's own record
+        // alone, so that nothing more can conflict.
+        mount.exists(&key)?;
+        mount.put(&key, data)?;
         let kept = config.versions_max(self.max_versions);
         if number - self.oldest_version >= kept {
             self.oldest_version = number - kept + 1;
             let newer = self.versions.split_off(&self.oldest_version);
             for pruned in std::mem::replace(&mut self.versions, newer).into_keys() {
-                mount.delete(&self.version_key(pruned))?;
+                let key = self.version_key(pruned);
+                if mount.exists(&key)? {
+                    mount.delete(&key)?;
+                }
             }
         }
         Ok(number)
@@ -282,7 +296,7 @@ impl Version {
 }
 
 fn metadata_key(path: &str) -> String {
-    format!("{METADATA}{path}")
+    [METADATA, path].concat()
 }
 
 /// The directory of all secrets' records.
