@@ -21,7 +21,7 @@
 //! * `folder=...`: for data; give one on the disk that counts.
 //!
 //! `STRONGROOM_BINARY=/path/to/strongroom` is measured instead of what cargo has built.
-//! `OTHER_BINARY=/path/to/strongroom` adds another build of this program. Figures of two runs are
+//! `OTHER_BINARY=/one/strongroom:/another` adds other builds of this program. Figures of two runs are
 //! comparable only on a machine without other work; ratios within one run always are.
 
 #![allow(
@@ -105,14 +105,14 @@ fn clusters(options: &Options, folder: &Path) -> Vec<Cluster> {
         let reading = setting("disable_standby_reads = false\n");
         clusters.push(Cluster::new("reading", own, folder, &reading));
     }
-    // OpenBao takes audit devices over its API only if it is told to.
-    for (name, variable, more) in [
-        ("bao", "BAO_BINARY", "unsafe_allow_api_audit_creation = true\n"),
-        ("other", "OTHER_BINARY", ""),
-    ] {
-        if let Some(peer) = std::env::var_os(variable) {
-            clusters.push(Cluster::new(name, Path::new(&peer), folder, &setting(more)));
-        }
+    if let Some(bao) = std::env::var_os("BAO_BINARY") {
+        // It takes audit devices over its API only if it is told to.
+        let audited = setting("unsafe_allow_api_audit_creation = true\n");
+        clusters.push(Cluster::new("bao", Path::new(&bao), folder, &audited));
+    }
+    for other in std::env::var_os("OTHER_BINARY").iter().flat_map(std::env::split_paths) {
+        let name = format!("{}-{}", other.file_name().unwrap().display(), clusters.len() + 1);
+        clusters.push(Cluster::new(name.leak(), &other, folder, &setting("")));
     }
     clusters
 }
