@@ -177,7 +177,7 @@ fn directory(minute: u64) -> String {
 }
 
 fn key(minute: u64, id: &str) -> String {
-    format!("{}/{id}", directory(minute))
+    [&directory(minute), "/", id].concat()
 }
 
 const DIRECTORY: &str = "expiry";

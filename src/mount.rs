@@ -66,7 +66,7 @@ impl MountEntry {
     /// The full path, with `auth/` where it is an auth method's.
     pub fn api_path(&self) -> String {
         match self.table {
-            Table::Auth => format!("auth/{}", self.path),
+            Table::Auth => ["auth/", &self.path].concat(),
             Table::Secret => self.path.clone(),
         }
     }
@@ -83,7 +83,7 @@ impl MountEntry {
             "system" | "token" | "identity" => "core/".into(),
             // With the tokens, so that what revokes one can take its cubbyhole along.
             "cubbyhole" => CUBBYHOLE.into(),
-            _ => format!("logical/{}/", self.uuid),
+            _ => ["logical/", &self.uuid, "/"].concat(),
         }
     }
 }
@@ -99,7 +99,7 @@ impl Table {
 
     /// Where a mount's record is stored: its path as one name.
     pub fn key(self, path: &str) -> String {
-        format!("{}{}", self.directory(), as_name(path.trim_end_matches('/')))
+        [self.directory(), &as_name(path.trim_end_matches('/'))].concat()
     }
 
     /// The path that [`Self::key`] made a name of, with its trailing slash.

@@ -281,7 +281,7 @@ fn set_key(home: &str, found: &[(&str, Arc<Parsed>)], identity: Option<&Arc<Iden
 
 /// A policy's name may hold slashes; a record's may not.
 fn key(name: &str) -> String {
-    format!("{DIRECTORY}/{}", as_name(name))
+    [DIRECTORY, "/", &as_name(name)].concat()
 }
 
 const DIRECTORY: &str = "policy/acl";

@@ -17,12 +17,13 @@ pub use request_id::{ENCODED_BYTES as REQUEST_ID_BYTES, Numbers, OriginId, Remem
 pub use restore::{Restore, RestoreId, RestoreStep, Staged};
 pub use view::{Directory, Part, Record, SystemKey, View, ViewError, VisitRecord};
 
+use std::cmp::Ordering;
 use std::fmt;
 
 use bytes::Bytes;
 
 /// Where a record is stored: 16 hashed bytes of its directory, then 16 of directory and name.
-#[derive(Clone, Copy, Eq, Hash, Ord, PartialEq, PartialOrd)]
+#[derive(Clone, Copy, Eq, Hash, PartialEq)]
 pub struct StoredKey(pub [u8; 32]);
 
 impl StoredKey {
@@ -30,6 +31,24 @@ impl StoredKey {
         let mut directory = [0; 16];
         directory.copy_from_slice(self.0.split_at(16).0);
         StoredDirectory(directory)
+    }
+}
+
+/// That of its bytes, without a call of `memcmp` at each step through a map.
+impl Ord for StoredKey {
+    #[inline]
+    fn cmp(&self, other: &Self) -> Ordering {
+        let halves = |key: &Self| {
+            [key.0.first_chunk(), key.0.last_chunk()]
+                .map(|half| half.map_or(0, |half| u128::from_be_bytes(*half)))
+        };
+        halves(self).cmp(&halves(other))
+    }
+}
+
+impl PartialOrd for StoredKey {
+    fn partial_cmp(&self, other: &Self) -> Option<Ordering> {
+        Some(self.cmp(other))
     }
 }
 

@@ -56,7 +56,7 @@ impl Target {
             let below = self.place.trim_end_matches('/').replace('/', "-");
             return format!("{}core/{CUBBYHOLES_BELOW}/{name}/{below}/", place_of(home));
         }
-        format!("{}{}", self.place, self.entry.storage_prefix())
+        [self.place.as_str(), &self.entry.storage_prefix()].concat()
     }
 }
 

@@ -8,7 +8,7 @@ pub fn hex(bytes: &[u8]) -> String {
     let mut text = String::with_capacity(bytes.len() * 2);
     for byte in bytes {
         for digit in [byte >> 4, byte & 0xf] {
-            text.extend(char::from_digit(digit.into(), 16));
+            text.push(char::from(digit + if digit < 10 { b'0' } else { b'a' - 10 }));
         }
     }
     text
@@ -31,7 +31,16 @@ pub fn of_hex(text: &str) -> Option<Zeroizing<Vec<u8>>> {
 
 /// A path, or whatever may hold slashes, as one name in a directory.
 pub fn as_name(path: &str) -> String {
-    path.replace('%', "%25").replace('/', "%2F")
+    // With room for a few slashes.
+    let mut name = String::with_capacity(path.len() + 8);
+    for character in path.chars() {
+        match character {
+            '%' => name.push_str("%25"),
+            '/' => name.push_str("%2F"),
+            other => name.push(other),
+        }
+    }
+    name
 }
 
 /// What [`as_name`] made a name of.

@@ -118,6 +118,9 @@ impl Head {
             BodyKind::Form if is_form(body) => {
                 request.params = form_params(body, limits)?;
             }
+            BodyKind::Form | BodyKind::Json if request.params.is_empty() => {
+                request.params = json::object(body, limits)?;
+            }
             BodyKind::Form | BodyKind::Json => request.params.extend(json::object(body, limits)?),
         }
         Ok(request)

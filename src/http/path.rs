@@ -30,6 +30,19 @@ pub(super) enum Printable {
 
 /// `raw` is the path as sent, percent-encoded.
 pub(super) fn route(raw: &str, printable: Printable) -> Route {
+    match raw.strip_prefix("/v1/") {
+        Some(path) if is_plain(raw) => Route::Api(path.to_owned()),
+        _ => route_any(raw, printable),
+    }
+}
+
+/// As most are: there is nothing to decode, to refuse or to clean.
+fn is_plain(raw: &str) -> bool {
+    raw.bytes().all(|byte| byte.is_ascii_graphic() && byte != b'%')
+        && !raw.as_bytes().windows(2).any(|pair| matches!(pair, b"//" | b"/."))
+}
+
+fn route_any(raw: &str, printable: Printable) -> Route {
     let Some(decoded) = percent_decode(raw) else {
         return Route::Refused("path is not UTF-8");
     };

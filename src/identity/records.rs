@@ -53,7 +53,7 @@ impl Alias {
 }
 
 pub(super) fn bond(mount_accessor: &str, name: &str) -> String {
-    format!("{mount_accessor}/{}", name.to_lowercase())
+    [mount_accessor, "/", &name.to_lowercase()].concat()
 }
 
 /// Who says which entities are in a group.
@@ -126,7 +126,7 @@ pub(super) const GROUP_ALIAS_IDS: &str = "identity/group-alias-id";
 
 /// `None` where the text cannot be an id of ours: it would name another record.
 pub(super) fn entity_key(id: &str) -> Option<String> {
-    is_id(id).then(|| format!("{ENTITIES}/{id}"))
+    is_id(id).then(|| [ENTITIES, "/", id].concat())
 }
 
 pub(super) fn entity_name_key(name: &str) -> String {
@@ -148,7 +148,7 @@ pub(super) fn aliases_directory(mount_accessor: &str) -> String {
 
 /// Names are of any length and any letters: a digest names the record.
 pub(super) fn alias_name_key(mount_accessor: &str, name: &str) -> String {
-    format!("{}/{}", aliases_directory(mount_accessor), digest(name))
+    [&aliases_directory(mount_accessor), "/", &digest(name)].concat()
 }
 
 pub(super) fn group_key(id: &str) -> Option<String> {
@@ -172,7 +172,7 @@ pub(super) fn group_alias_name_key(mount_accessor: &str, name: &str) -> String {
 }
 
 pub(super) fn membership_key(entity: &str) -> String {
-    format!("identity/membership/{entity}")
+    ["identity/membership/", entity].concat()
 }
 
 pub(super) fn members_directory(group: &str) -> String {

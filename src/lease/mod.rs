@@ -519,11 +519,11 @@ pub fn is_token_name(name: &str) -> bool {
 }
 
 fn directory(state: State, mount: &str) -> String {
-    format!("{}/{mount}", state.directory())
+    [state.directory(), "/", mount].concat()
 }
 
 fn key(state: State, mount: &str, id: &str) -> String {
-    format!("{}/{}", directory(state, mount), as_name(id))
+    [&directory(state, mount), "/", &as_name(id)].concat()
 }
 
 fn token_directory(token: &str) -> String {

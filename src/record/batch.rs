@@ -66,8 +66,13 @@ pub enum DecodeError {
 impl Batch {
     /// The bytes that the barrier authenticates, and that [`Self::entry`] carries.
     pub fn encode(&self) -> Bytes {
+        // In one buffer: on its own each would take two allocations.
+        let read = self.reads.iter().map(|(key, _)| key.0);
+        let keys: Vec<_> = read.chain(self.writes.iter().map(|write| write.key.0)).collect();
+        let mut written = Bytes::from(keys.into_flattened());
+        let mut read = written.split_to(self.reads.len() * size_of::<StoredKey>());
         let reads = self.reads.iter().map(|(key, revision)| proto::ReadRecord {
-            key: Bytes::copy_from_slice(&key.0),
+            key: read.split_to(key.0.len()),
             revision: revision.0,
         });
         let directories = self.directories.iter().map(|(directory, revision)| {
@@ -75,7 +80,7 @@ impl Batch {
             proto::ReadDirectory { directory, revision: revision.0 }
         });
         let writes = self.writes.iter().map(|write| proto::Write {
-            key: Bytes::copy_from_slice(&write.key.0),
+            key: written.split_to(write.key.0.len()),
             value: write.value.as_ref().map(|value| value.as_bytes().clone()),
         });
         let system_reads = self
@@ -159,10 +164,10 @@ impl Batch {
                 finished: finished(&batch.finished)?,
                 read_at: batch.read_at,
             },
-            reads: reads.collect::<Result<_, _>>()?,
+            reads: all(reads)?,
             directories: directories.collect::<Result<_, _>>()?,
             occupied: batch.occupied.iter().map(directory).collect::<Result<_, _>>()?,
-            writes: writes.collect::<Result<_, _>>()?,
+            writes: all(writes)?,
             system_reads: system_reads.collect::<Result<_, _>>()?,
             system_writes: batch
                 .system_writes
@@ -173,6 +178,17 @@ impl Batch {
             restore: batch.restore.map(decode_restore).transpose()?,
         })
     }
+}
+
+/// `collect` does not know how many results there are, and grows step by step.
+fn all<T>(
+    results: impl ExactSizeIterator<Item = Result<T, DecodeError>>,
+) -> Result<Vec<T>, DecodeError> {
+    let mut all = Vec::with_capacity(results.len());
+    for result in results {
+        all.push(result?);
+    }
+    Ok(all)
 }
 
 fn encode_restore(restore: &Restore) -> proto::Restore {

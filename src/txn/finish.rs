@@ -135,7 +135,8 @@ impl Txn {
     /// meanwhile, and writes those that are missing, up to the top.
     fn mark_directories(&mut self) -> Result<(), Error> {
         let puts = self.work.kept.iter().filter(|(_, write)| matches!(write, Write::Put(_)));
-        let directories: BTreeSet<Key> = puts.filter_map(|(key, _)| key.marker()).collect();
+        let mut directories: Vec<Key> = puts.filter_map(|(key, _)| key.marker()).collect();
+        directories.dedup();
         for directory in directories {
             let mut next = Some(directory);
             while let Some(marker) = next {

@@ -118,7 +118,7 @@ pub(super) fn secret_id(
     role_uuid: &str,
     digest: &str,
 ) -> Result<Option<SecretId>, Error> {
-    scope.get(&secret_id_key(role_uuid, digest))
+    Ok(scope.get_shared(&secret_id_key(role_uuid, digest))?.map(Arc::unwrap_or_clone))
 }
 
 pub(super) fn put_secret_id(
@@ -184,7 +184,7 @@ fn accessor_key(role_uuid: &str, accessor: &str) -> String {
 /// A role may have a million: 256 directories keep each listing short.
 fn secret_id_key(role_uuid: &str, digest: &str) -> String {
     let bucket = digest.get(..2).unwrap_or_default();
-    format!("{}/{bucket}/{digest}", secret_ids_directory(role_uuid))
+    [&secret_ids_directory(role_uuid), "/", bucket, "/", digest].concat()
 }
 
 /// The role's uuid and the digest, where this is what [`secret_id_key`] made.
@@ -198,7 +198,7 @@ pub(super) fn of_secret_id(key: &str) -> Option<(&str, &str)> {
 
 /// Of directories; in them are the secret ids of a role.
 pub(super) fn secret_ids_directory(role_uuid: &str) -> String {
-    format!("secrets/{role_uuid}/id")
+    ["secrets/", role_uuid, "/id"].concat()
 }
 
 fn digest_of(parts: &[&[u8]]) -> String {

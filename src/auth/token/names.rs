@@ -21,7 +21,7 @@ pub(super) fn cohort_at(now: Timestamp) -> String {
 
 /// `cohort` may be empty; `suffix` tells the namespace.
 pub(super) fn draw_token(rng: &dyn Rng, cohort: &str, suffix: &str) -> Secret<String> {
-    Secret::new(format!("{PREFIX}{}{cohort}{suffix}", rng.base62(DRAWN_LENGTH)))
+    Secret::new([PREFIX, &rng.base62(DRAWN_LENGTH), cohort, suffix].concat())
 }
 
 /// For the token of this storage name, and of its cohort.
@@ -37,7 +37,7 @@ pub fn storage_name(token: &Secret<String>) -> String {
     let token = token.expose();
     let own = token.strip_prefix(PREFIX).and_then(|rest| rest.split('.').next());
     let cohort = own.and_then(|own| own.get(DRAWN_LENGTH..));
-    join_cohort(format!("h{}", hex(&sha256(&[token.as_bytes()]))), cohort)
+    join_cohort(["h", &hex(&sha256(&[token.as_bytes()]))].concat(), cohort)
 }
 
 /// Under which the accessor of the token of this storage name is stored.

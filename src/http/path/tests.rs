@@ -94,3 +94,12 @@ proptest::proptest! {
         }
     }
 }
+
+proptest::proptest! {
+    #[test]
+    fn the_short_way_of_plain_paths_ends_where_the_long_one_does(
+        raw in "/v1/(a|/|\\.|%2e|%2f|\t|\u{200b}){0,4}",
+    ) {
+        assert_eq!(route(&raw, Printable::Only), super::route_any(&raw, Printable::Only));
+    }
+}

@@ -55,6 +55,12 @@ impl<T> Index<T> {
     pub(super) fn find_wild(&self, path: &str) -> Option<&T> {
         let mut best = Best(None);
         best.offer(Shape::Prefix, longest_prefix(&self.prefix, path));
+        // Most policies have a few patterns with `+`, and most paths are far from them.
+        let first = path.split('/').next().unwrap_or_default();
+        let is_near = |start| self.has_segments_below(start);
+        if !is_near(first) && !is_near("+") && self.segments_prefix.is_empty() {
+            return best.0.map(|(_, value)| value);
+        }
         self.walk(path, |stems, segment, last| {
             for stem in stems {
                 let longer = [stem, segment].concat();
@@ -92,15 +98,11 @@ impl<T> Index<T> {
     /// Calls for each segment of the path, with all that patterns with `+` may have before it and
     /// still match, and whether it is the last.
     fn walk(&self, path: &str, mut step: impl FnMut(&[String], &str, bool)) {
-        let known = |stem: &str| {
-            below(&self.segments, stem).next().is_some()
-                || below(&self.segments_prefix, stem).next().is_some()
-        };
         let mut stems = vec![String::new()];
         let mut segments = path.split('/').peekable();
         while let Some(segment) = segments.next() {
             let last = segments.peek().is_none();
-            stems.retain(|stem| known(stem));
+            stems.retain(|stem| self.has_segments_below(stem));
             if stems.is_empty() {
                 return;
             }
@@ -113,6 +115,12 @@ impl<T> Index<T> {
                 })
                 .collect();
         }
+    }
+
+    /// Whether a pattern with `+` starts so.
+    fn has_segments_below(&self, start: &str) -> bool {
+        below(&self.segments, start).next().is_some()
+            || below(&self.segments_prefix, start).next().is_some()
     }
 
     fn map_mut(&mut self, shape: Shape) -> &mut BTreeMap<String, T> {

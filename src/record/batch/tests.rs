@@ -136,3 +136,13 @@ fn entry_that_is_cut_or_has_a_short_key_is_refused() {
     let entry = Batch::entry(VERSION, short.encode_to_vec().into(), Bytes::new());
     assert_eq!(Batch::decode_entry(entry).unwrap_err(), DecodeError::Malformed("stored key"));
 }
+
+proptest::proptest! {
+    /// LMDB's: a listing merges what is there with what is in memory.
+    #[test]
+    fn stored_keys_have_the_order_of_their_bytes(one: [u8; 32], other: [u8; 32], shared: u8) {
+        let (mut other, shared) = (other, usize::from(shared % 33));
+        other[..shared].copy_from_slice(&one[..shared]);
+        assert_eq!(StoredKey(one).cmp(&StoredKey(other)), one.cmp(&other));
+    }
+}
