@@ -14,6 +14,7 @@
 //! * `peers=etcd,nginx`: three of etcd beside writes (`put`, without TLS), an nginx beside reads
 //!   (one file of that size, over TLS); both of Debian's packages.
 //! * `standby_reads=1`: another cluster of ours, whose standbys answer reads themselves.
+//! * `goals=1`: the loads of `goals.rs`, and which of its goals are met; with `peers=etcd,nginx` all of them.
 //! * `growth=secrets:1000,10000,100000`: the same at each of these sizes; also `leases`, `mounts`,
 //!   `policies`. `figure=growth.svg` draws it. A second cluster of ours, `small`, stays at the first size:
 //!   the ratio to that is what growth costs. At the last size all nodes are killed and started again.
@@ -34,6 +35,7 @@
 )]
 
 mod figure;
+mod goals;
 mod growth;
 mod machine;
 #[path = "../nodes/mod.rs"]
@@ -71,9 +73,13 @@ async fn main() {
     for peer in &options.peers {
         targets.push(peers::start(peer, folder.path()).await);
     }
+    targets.iter().for_each(Target::print_memory);
+    println!();
     let before = machine::State::now();
     if let Some(growth) = &options.growth {
         growth::measure(&mut targets, growth, &options).await;
+    } else if options.goals {
+        goals::measure(&targets, &options).await;
     } else {
         table::head(&targets);
         for load in options.loads() {

@@ -2,23 +2,29 @@
 
 use std::time::Duration;
 
-use tokio::time::{Instant, sleep_until};
+use tokio::time::{Instant, sleep, sleep_until};
 
 use crate::options::{Load, Options};
 use crate::target::{Asker, Target};
 
 /// The same load for each target in turn, so that what else the machine does hits all.
 pub(crate) async fn in_turn(targets: &[Target], load: &Load, options: &Options) -> Vec<Measured> {
-    let mut results: Vec<_> = targets.iter().map(|_| Measured::default()).collect();
+    let turns: Vec<_> = targets.iter().map(|target| (target, load)).collect();
+    each_in_turn(&turns, options).await
+}
+
+/// As [`in_turn`], each with a load of its own.
+pub(crate) async fn each_in_turn(turns: &[(&Target, &Load)], options: &Options) -> Vec<Measured> {
+    let mut results: Vec<_> = turns.iter().map(|_| Measured::default()).collect();
     for _ in 0..options.rounds {
-        for (target, result) in targets.iter().zip(&mut results) {
+        for ((target, load), result) in turns.iter().zip(&mut results) {
             let askers = target.askers(load, options).await;
             if askers.is_empty() {
                 continue;
             }
             let before = target.processor_ticks();
             result.add(offer(askers, options.time, options.rate).await);
-            result.ticks += target.processor_ticks() - before;
+            result.ticks += ticks_once_quiet(target).await - before;
         }
     }
     for result in &mut results {
@@ -26,6 +32,22 @@ pub(crate) async fn in_turn(targets: &[Target], load: &Load, options: &Options) 
     }
     results
 }
+
+/// What nodes have put off, such as a checkpoint, is part of their cost, and not of the next one's turn.
+async fn ticks_once_quiet(target: &Target) -> u64 {
+    let mut ticks = target.processor_ticks();
+    for _ in 0..QUIET_LOOKS_MAX {
+        sleep(QUIET_LOOK).await;
+        let before = std::mem::replace(&mut ticks, target.processor_ticks());
+        if ticks - before <= 1 {
+            break;
+        }
+    }
+    ticks
+}
+
+const QUIET_LOOK: Duration = Duration::from_millis(50);
+const QUIET_LOOKS_MAX: usize = 20;
 
 async fn offer(askers: Vec<Asker>, time: Duration, rate: Option<f64>) -> Measured {
     let (begin, clients) = (Instant::now(), askers.len());

@@ -18,6 +18,7 @@ pub(crate) struct Options {
     pub(crate) http2: bool,
     pub(crate) peers: Vec<String>,
     pub(crate) standby_reads: bool,
+    pub(crate) goals: bool,
     pub(crate) growth: Option<Growth>,
     /// Of the sizes, for OpenBao.
     pub(crate) bao_max: usize,
@@ -60,6 +61,7 @@ impl Options {
             http2: false,
             peers: Vec::new(),
             standby_reads: false,
+            goals: false,
             growth: None,
             bao_max: usize::MAX,
             figure: None,
@@ -69,6 +71,9 @@ impl Options {
         for argument in std::env::args().skip(1).filter(|argument| !argument.starts_with("--")) {
             let (name, value) = argument.split_once('=').expect("an option is `name=value`");
             options.set(name, value);
+        }
+        if options.goals {
+            options.works = crate::goals::works();
         }
         options
     }
@@ -86,6 +91,7 @@ impl Options {
             "http2" => self.http2 = value == "1",
             "peers" => self.peers = value.split(',').map(str::to_owned).collect(),
             "standby_reads" => self.standby_reads = value == "1",
+            "goals" => self.goals = value == "1",
             "growth" => {
                 let (of, sizes) = value.split_once(':').expect("growth=secrets:1000,10000");
                 self.growth = Some(Growth { of: of.to_owned(), sizes: numbers(sizes) });
