@@ -59,4 +59,5 @@ pub mod network;
 pub mod password;
 pub mod rng;
 pub mod secret;
+pub mod stage;
 pub mod text;

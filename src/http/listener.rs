@@ -19,6 +19,7 @@ use super::unix::{self, SocketFile};
 use super::{Address, Handler, ListenerSettings};
 use crate::clock::Clock;
 use crate::rng::Rng;
+use crate::stage::Stages;
 
 /// A listener at work. Dropping it ends it at once, connections included.
 pub struct Listener {
@@ -107,6 +108,7 @@ impl Listener {
                 settings.requests_max.clamp(1, Semaphore::MAX_PERMITS),
             )),
             budget: Budget::new(BODIES_BYTES_MAX),
+            stages: Stages::default(),
             alive,
             settings,
         };

@@ -31,6 +31,7 @@ use super::timeouts::InFlight;
 use super::{Answer, BodyRule, Download, Handler, ListenerSettings, MetricsAccess, Tls};
 use crate::request::{self, Error, Operation};
 use crate::rng::Rng;
+use crate::stage::Stages;
 
 /// What all connections of a listener share.
 pub(super) struct Service {
@@ -40,6 +41,7 @@ pub(super) struct Service {
     pub(super) rng: Arc<dyn Rng>,
     pub(super) requests: Arc<Semaphore>,
     pub(super) budget: Budget,
+    pub(super) stages: Stages,
     /// Held by every task; the listener has ended when all are gone.
     pub(super) alive: mpsc::Sender<()>,
 }
@@ -84,6 +86,8 @@ impl Service {
         };
         let (parts, body) = request.into_parts();
         let begun = Instant::now();
+        let _entered = self.stages.enter();
+        self.stages.next().await;
         let echoed = parts.headers.get(&NAMESPACE).cloned();
         let verdict = self.settings.cors.judge(&parts);
         let (answered, cross) = match verdict {
@@ -102,7 +106,9 @@ impl Service {
         if encoded.headers.contains_key(header::CONNECTION) {
             in_flight.cut_off();
         }
-        Ok(self.response(encoded, download, form, in_flight))
+        let response = self.response(encoded, download, form, in_flight);
+        self.stages.next().await;
+        Ok(response)
     }
 
     async fn answer(
@@ -232,16 +238,16 @@ impl Service {
         let is_open = is_of_metrics(&request.path)
             && matches!(request.operation, Operation::Read | Operation::Header)
             && matches!(self.settings.metrics, MetricsAccess::Open | MetricsAccess::Only);
-        let handler = Arc::clone(&self.handler);
-        let alive = self.alive.clone();
+        let service = Arc::clone(self);
         #[expect(clippy::disallowed_methods, reason = "ends by itself; shutdown waits for `alive`")]
         let mut task = tokio::spawn(async move {
+            service.stages.next().await;
             let answer = if is_open {
-                handler.metrics(request).await
+                service.handler.metrics(request).await
             } else {
-                handler.handle(request, upload).await
+                service.handler.handle(request, upload).await
             };
-            drop((held, alive));
+            drop((held, service));
             answer
         });
         let ended = match deadline {
@@ -251,6 +257,7 @@ impl Service {
                 Err(_) => return (late(&asked), None),
             },
         };
+        self.stages.next().await;
         let answer = ended.unwrap_or_else(|error| Answer::from(Err(Error::internal(error))));
         if let Some(location) = &answer.redirect {
             let mut encoded = encode::redirect(location);

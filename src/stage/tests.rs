@@ -1,0 +1,21 @@
+use std::sync::Mutex;
+
+use futures_util::future::join_all;
+
+use super::*;
+
+#[tokio::test]
+async fn many_take_each_step_together_and_few_go_straight_on() {
+    let stages = Stages::default();
+    for (requests, wanted) in [(3, "rrraaa"), (2, "rara")] {
+        let steps = Mutex::new(String::new());
+        let entered: Vec<_> = (0..requests).map(|_| stages.enter()).collect();
+        join_all(entered.iter().map(async |_| {
+            steps.lock().unwrap().push('r');
+            stages.next().await;
+            steps.lock().unwrap().push('a');
+        }))
+        .await;
+        assert_eq!(steps.into_inner().unwrap(), wanted);
+    }
+}
