@@ -19,6 +19,16 @@ pub fn keep_pages_small() {
     };
 }
 
+/// What a checkpoint frees is wanted again within seconds: given back at once, as `mimalloc` would, each page
+/// of it is a fault then. [`give_back`] does not wait.
+pub fn keep_freed_pages() {
+    #[expect(unsafe_code, reason = "as in `mimalloc.h`")]
+    // SAFETY: it is called before there are other threads, which may read the option.
+    unsafe {
+        mi_option_set(PURGE_DELAY, PURGE_DELAY_MILLISECONDS);
+    }
+}
+
 /// Asks the threads of these runtimes to [`collect`], and wakes them for it as far as tasks do.
 pub fn give_back(runtimes: &[Handle]) {
     ASKED.fetch_add(1, Ordering::Relaxed);
@@ -37,13 +47,23 @@ pub fn collect() {
     }
 }
 
+/// `mi_option_purge_delay`.
+const PURGE_DELAY: libc::c_int = 15;
+const PURGE_DELAY_MILLISECONDS: libc::c_long = 5000;
+
 static ASKED: AtomicU64 = AtomicU64::new(0);
 
 thread_local! {
     static DONE: Cell<u64> = const { Cell::new(0) };
 }
 
-#[expect(unsafe_code, reason = "as in `mimalloc.h`; any thread may call it at any time")]
+#[expect(unsafe_code, reason = "as in `mimalloc.h`; any thread may collect at any time")]
 unsafe extern "C" {
     safe fn mi_collect(force: bool);
+    fn mi_option_set(option: libc::c_int, value: libc::c_long);
+    #[cfg(test)]
+    safe fn mi_option_get(option: libc::c_int) -> libc::c_long;
 }
+
+#[cfg(test)]
+mod tests;

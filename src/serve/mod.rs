@@ -32,6 +32,7 @@ use pid_file::PidFile;
 pub fn run(args: &Args, env: &Env, io: &mut Io<'_>) -> Result<(), Failure> {
     raise_file_limit();
     crate::allocator::keep_pages_small();
+    crate::allocator::keep_freed_pages();
     let runtime = tokio::runtime::Builder::new_multi_thread()
         .on_thread_park(crate::allocator::collect)
         .enable_all()
