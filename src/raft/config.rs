@@ -63,12 +63,13 @@ pub struct Options {
     pub log_bytes_kept: u64,
     /// So many entries after a snapshot, the next is made.
     pub snapshot_every_entries: u64,
-    /// Threads of raft's own runtime.
+    /// Threads of raft's own runtime. Two wake each other at most steps, which pays where cores are to spare.
     pub threads: usize,
 }
 
 impl Default for Options {
     fn default() -> Self {
+        let cores = std::thread::available_parallelism().map_or(1, usize::from);
         Self {
             timing: Timing::default(),
             transaction_bytes_max: 8 * 1024 * 1024,
@@ -76,7 +77,7 @@ impl Default for Options {
             log_entries_kept: 200_000,
             log_bytes_kept: 1 << 30,
             snapshot_every_entries: 50_000,
-            threads: 2,
+            threads: if cores > 2 { 2 } else { 1 },
         }
     }
 }

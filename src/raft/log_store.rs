@@ -108,7 +108,15 @@ impl RaftLogReader<TypeConfig> for DiskLogStore {
         start: u64,
         end: u64,
     ) -> Result<Vec<Entry>, io::Error> {
-        match self.log.read(start..end, CHUNK_BYTES_MAX) {
+        let log = self.log.clone();
+        let read = move || log.read(start..end, CHUNK_BYTES_MAX);
+        // For a node that is far behind the disk is asked: heartbeats do not wait for that.
+        let read = if self.log.is_cached(start) {
+            read()
+        } else {
+            tokio::task::spawn_blocking(read).await.map_err(io::Error::other)?
+        };
+        match read {
             // The stream to a node that was given up reads on for a moment. Nothing is sent then; as an
             // error it would end this node.
             Err(LogError::Purged { .. }) => Ok(Vec::new()),

@@ -2,16 +2,20 @@
 
 use std::io;
 use std::sync::Arc;
+use std::time::Duration;
 
 use futures_util::{Stream, StreamExt as _};
 use openraft::storage::{ApplyResponder, EntryResponder, RaftSnapshotBuilder, RaftStateMachine};
 use openraft::{EntryPayload, OptionalSend};
 use tokio::sync::watch;
+use tokio::time::Instant;
 
 use super::sizes::Sizes;
 use super::snapshot::SnapshotData;
 use super::state::{ApplyObserver, StateStore};
-use super::types::{Entry, LogId, Outcome, Position, SnapshotMeta, StoredMembership, TypeConfig};
+use super::types::{
+    Entry, LogId, Outcome, Position, SnapshotMeta, StoredMembership, TypeConfig, entry_bytes,
+};
 use crate::record::{Applied, RestoreId, RestoreStep, SealedBatch, ViewError};
 use crate::telemetry::Summary;
 
@@ -117,9 +121,10 @@ impl StateMachine {
         self.answers.drain(..).for_each(|(responder, outcome)| responder.send(outcome));
     }
 
-    /// Waits for memory where there is little, without keeping raft's other tasks from running.
-    fn apply_pressed(&mut self, entry: Entry) -> io::Result<Outcome> {
-        if self.state.is_pressed() {
+    /// Neither a large entry nor the wait for memory keeps raft's other tasks from running: they may
+    /// have no other thread.
+    fn apply_aside_if_long(&mut self, entry: Entry) -> io::Result<Outcome> {
+        if entry_bytes(&entry) > SHORT_BYTES_MAX || self.state.is_pressed() {
             self.tell();
             return tokio::task::block_in_place(|| self.apply_entry(entry));
         }
@@ -141,6 +146,7 @@ impl RaftStateMachine<TypeConfig> for StateMachine {
     {
         // Whoever is answered runs at once, and each wake-up costs as much as an entry: so some together.
         let (mut since, mut applied) = (0, Ok(()));
+        let mut turn = Instant::now();
         while let Some(next) = entries.next().await {
             let (entry, responder) = match next {
                 Ok(next) => next,
@@ -149,7 +155,7 @@ impl RaftStateMachine<TypeConfig> for StateMachine {
                     break;
                 }
             };
-            match self.apply_pressed(entry) {
+            match self.apply_aside_if_long(entry) {
                 Ok(outcome) => self.answers.extend(responder.map(|responder| (responder, outcome))),
                 Err(error) => {
                     applied = Err(error);
@@ -160,6 +166,11 @@ impl RaftStateMachine<TypeConfig> for StateMachine {
             if since >= TOLD_TOGETHER {
                 self.tell();
                 since = 0;
+            }
+            if turn.elapsed() >= TURN_MAX {
+                self.tell();
+                tokio::task::yield_now().await;
+                turn = Instant::now();
             }
         }
         self.tell();
@@ -258,6 +269,12 @@ fn bytes(length: usize) -> f64 {
 
 /// Entries after which those are told who wait for them.
 const TOLD_TOGETHER: usize = 32;
+
+/// After so long heartbeats have their turn.
+const TURN_MAX: Duration = Duration::from_millis(2);
+
+/// Of an entry: some hundred records to look up at most.
+const SHORT_BYTES_MAX: usize = 64 << 10;
 
 static APPLY: Summary = Summary::new("raft.fsm.apply");
 static ENTRY_SIZE: Summary = Summary::new("raft-storage.entry_size");

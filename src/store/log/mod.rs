@@ -180,6 +180,11 @@ impl SegmentLog {
         self.0.core.read(range, bytes_max)
     }
 
+    /// Whether a read from this entry on would now be answered without the disk.
+    pub fn is_cached(&self, index: u64) -> bool {
+        !matches!(self.0.core.queue().tail.from(index).next(), Some(Found::Stored(..)))
+    }
+
     /// How far the entries are on this node's disk.
     pub fn flushed(&self) -> Arc<Watermark> {
         self.0.core.flushed.clone()

@@ -75,6 +75,13 @@ fn entries_can_be_read_before_they_are_written_and_after_reopening() {
 }
 
 #[test]
+fn it_is_known_whether_a_read_would_ask_the_disk() {
+    let log = open(&Model::default()).unwrap();
+    append(&log, vec![entry(0, 1500), entry(1, 1500)]);
+    assert_eq!([0, 1, 2].map(|index| log.is_cached(index)), [false, true, true]);
+}
+
+#[test]
 fn vote_and_committed_survive_reopening_and_rotation() {
     let model = Model::default();
     let log = open(&model).unwrap();
