@@ -22,6 +22,8 @@ pub(super) struct Candidacy {
     silence_min: Duration,
     heard_again: Notify,
     candidate: watch::Sender<bool>,
+    /// The last term for which one has stood whose log was behind this node's.
+    ahead_in: watch::Sender<u64>,
 }
 
 /// Of leaders, whichever they are.
@@ -43,6 +45,7 @@ impl Candidacy {
             silence_min: timing.heartbeat * 2,
             heard_again: Notify::new(),
             candidate: watch::Sender::new(false),
+            ahead_in: watch::Sender::new(0),
         }
     }
 
@@ -68,6 +71,16 @@ impl Candidacy {
     /// Returns when a silence has ended since the last call. For one caller.
     pub(super) async fn heard_again(&self) {
         self.heard_again.notified().await;
+    }
+
+    /// Another wants to lead in `term`, and lacks entries that this node has.
+    pub(super) fn note_ahead(&self, term: u64) {
+        self.ahead_in.send_replace(term);
+    }
+
+    /// Returns once that was so in a term after this one.
+    pub(super) async fn ahead_after(&self, term: u64) {
+        drop(self.ahead_in.subscribe().wait_for(|ahead_in| *ahead_in > term).await);
     }
 
     /// How long this node, which has just started, goes on leaving elections to others.

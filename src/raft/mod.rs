@@ -184,7 +184,7 @@ impl RaftLog {
         let every = parts.options.timing.heartbeat;
         let patience = parts.options.timing.election_max;
         let read_index = ReadIndex::new(raft.clone(), handle.clone(), patience);
-        let proposals = Proposals::new(raft.clone(), handle.clone());
+        let proposals = Proposals::new(raft.clone(), handle.clone(), statuses.clone());
         let log = Arc::new(Self {
             id: parts.id,
             state: parts.state,

@@ -187,12 +187,12 @@ impl RaftNetworkV2<TypeConfig> for Connection {
         option: RPCOption,
     ) -> Result<AppendEntriesResponse<TypeConfig>, RPCError<TypeConfig>> {
         let message = Self::encode_append(self.header, &request);
-        if let Some(until) = self.statuses.pace.rest(self.header.target, Instant::now()) {
+        if let Some(until) = self.statuses.heartbeats.rest(self.header.target, Instant::now()) {
             tokio::time::sleep_until(until).await;
         }
         let (asked, _timed) = (Instant::now(), Timed::begin(self.measured.heartbeat.clone()));
         let response = within(option.soft_ttl(), self.heartbeat(message)).await?;
-        self.statuses.pace.note_answer(self.header.target, asked, asked.elapsed());
+        self.statuses.heartbeats.note_answer(self.header.target, asked, asked.elapsed());
         self.note(&response);
         decode_append(&response, request.prev_log_id)
     }

@@ -1,6 +1,6 @@
-//! Which followers are asked at once. Each round of reads wants a heartbeat from all and needs it from a
-//! quorum: while rounds follow each other closely, the quickest that make one answer each, and the
-//! others rest in between.
+//! Which followers are asked at once. Each round of reads wants a heartbeat from all, and each group of
+//! writes their flush, and needs it from a quorum: while these follow each other closely, the quickest that make
+//! one answer each, and the others rest in between and answer for several at a time.
 //!
 //! **Invariant:** this delays messages, as any network may. What counts as a quorum stays raft's to say.
 
@@ -8,10 +8,15 @@ use std::collections::BTreeMap;
 use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
-use tokio::time::Instant;
+use tokio::sync::Notify;
+use tokio::time::{Instant, timeout_at};
 
-#[derive(Default)]
-pub(super) struct Pace(Mutex<Followers>);
+pub(super) struct Pace {
+    /// From one message to the next of who rests.
+    rest: Duration,
+    followers: Mutex<Followers>,
+    hurried: Notify,
+}
 
 #[derive(Default)]
 struct Followers {
@@ -19,37 +24,70 @@ struct Followers {
     needed: usize,
     /// Without this node; `None` before a first answer.
     voters: BTreeMap<u64, Option<Answering>>,
+    /// Nobody rests before.
+    hurried_until: Option<Instant>,
 }
 
 #[derive(Clone, Copy)]
 struct Answering {
     /// On average, the last ones counting most.
     takes: Duration,
-    /// When the last heartbeat that it answered was sent.
+    /// When the last message that it answered was sent.
     asked: Instant,
     rests: bool,
 }
 
 impl Pace {
+    /// So long reads wait, once, where a quicker one falls silent: well below the shortest time that
+    /// raft waits for an answer.
+    pub(super) fn of_heartbeats() -> Self {
+        Self::new(Duration::from_millis(5))
+    }
+
+    /// So far a follower is behind, unless somebody waits for it: see [`Self::hurry`].
+    pub(super) fn of_entries() -> Self {
+        Self::new(Duration::from_millis(20))
+    }
+
+    pub(super) fn new(rest: Duration) -> Self {
+        Self { rest, followers: Mutex::default(), hurried: Notify::new() }
+    }
+
     /// Those beside this node. With none, nobody rests.
     pub(super) fn set_voters(&self, others: impl Iterator<Item = u64>) {
         let voters: BTreeMap<_, _> = others.map(|node| (node, None)).collect();
-        *self.lock() = Followers { needed: voters.len().div_ceil(2), voters };
+        *self.lock() = Followers { needed: voters.len().div_ceil(2), voters, hurried_until: None };
     }
 
-    /// Until when a heartbeat waits that is due `now`.
+    /// Until when a message waits that is due `now`.
     pub(super) fn rest(&self, node: u64, now: Instant) -> Option<Instant> {
         let mut followers = self.lock();
-        let is_recent = |one: &Answering| now < one.asked + REST;
+        let is_recent = |one: &Answering| now < one.asked + self.rest;
         let own = followers.voters.get(&node)?.filter(is_recent)?;
         let others = followers.voters.iter().filter(|(other, _)| **other != node);
         let others = others.filter_map(|(_, other)| other.filter(is_recent));
         let quicker = others.filter(|other| !other.rests && other.takes <= own.takes);
-        if quicker.count() < followers.needed {
+        if quicker.count() < followers.needed || followers.hurried_until > Some(now) {
             return None;
         }
         followers.voters.insert(node, Some(Answering { rests: true, ..own }));
-        Some(own.asked + REST)
+        Some(own.asked + self.rest)
+    }
+
+    /// Returns at the time that [`Self::rest`] has given, or once all are hurried.
+    pub(super) async fn rested(&self, until: Option<Instant>) {
+        let hurried = self.hurried.notified();
+        if let Some(until) = until
+            && self.lock().hurried_until <= Some(Instant::now())
+        {
+            drop(timeout_at(until, hurried).await);
+        }
+    }
+
+    /// Ends all rests, and none begins for as long as one takes.
+    pub(super) fn hurry(&self) {
+        self.lock().hurried_until = Some(Instant::now() + self.rest);
+        self.hurried.notify_waiters();
     }
 
     pub(super) fn note_answer(&self, node: u64, asked: Instant, took: Duration) {
@@ -60,13 +98,9 @@ impl Pace {
     }
 
     fn lock(&self) -> MutexGuard<'_, Followers> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+        self.followers.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
-
-/// From one heartbeat to the next of who rests: so long reads wait, once, where a quicker one falls silent.
-/// Well below the shortest time that raft waits for an answer.
-const REST: Duration = Duration::from_millis(5);
 
 #[cfg(test)]
 mod tests;

@@ -79,12 +79,18 @@ pub(super) struct Heard {
 pub(super) struct Statuses {
     heard: Mutex<BTreeMap<u64, Heard>>,
     contact: Mutex<Instant>,
-    pub(super) pace: Pace,
+    pub(super) heartbeats: Pace,
+    pub(super) entries: Pace,
 }
 
 impl Default for Statuses {
     fn default() -> Self {
-        Self { heard: Mutex::default(), contact: Mutex::new(Instant::now()), pace: Pace::default() }
+        Self {
+            heard: Mutex::default(),
+            contact: Mutex::new(Instant::now()),
+            heartbeats: Pace::of_heartbeats(),
+            entries: Pace::of_entries(),
+        }
     }
 }
 

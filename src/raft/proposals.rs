@@ -1,6 +1,7 @@
 //! Proposals on their way to raft, many at a time: what is appended together is sent, flushed and applied
 //! together, and each of these has a cost that does not depend on how much there is (*group commit*).
 
+use std::pin::pin;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
@@ -9,35 +10,45 @@ use openraft::errors::{ClientWriteError, Fatal, RaftError};
 use openraft::raft::WriteResult;
 use tokio::runtime::Handle;
 use tokio::sync::oneshot;
-use tokio::time::timeout;
+use tokio::time::{Instant, timeout};
 
 use super::Raft;
 use super::callers::Callers;
+use super::peers::Statuses;
 use super::types::{Outcome, Payload, TypeConfig};
 
 /// What came of a proposal.
 type Written = Result<Outcome, RaftError<TypeConfig, ClientWriteError<TypeConfig>>>;
 
+type Sender = oneshot::Sender<Written>;
+
+/// By raft, of each entry of a group.
+type Told = Result<WriteResult<TypeConfig>, Fatal<TypeConfig>>;
+
 pub(super) struct Proposals {
     raft: Raft,
     runtime: Handle,
     callers: Callers,
+    statuses: Arc<Statuses>,
     gathered: Mutex<Gathered>,
 }
 
 #[derive(Default)]
 struct Gathered {
     /// As many as `RaftLog::admit` has let in.
-    waiting: Vec<(Payload, oneshot::Sender<Written>)>,
+    waiting: Vec<(Payload, Sender)>,
     /// A group is under way, which others wait behind.
     is_at_work: bool,
     /// How many the last group had.
     before: usize,
+    /// How long groups take, the last ones counting most.
+    takes: Duration,
 }
 
 impl Proposals {
-    pub(super) fn new(raft: Raft, runtime: Handle) -> Arc<Self> {
-        Arc::new(Self { raft, runtime, callers: Callers::default(), gathered: Mutex::default() })
+    pub(super) fn new(raft: Raft, runtime: Handle, statuses: Arc<Statuses>) -> Arc<Self> {
+        let (callers, gathered) = Default::default();
+        Arc::new(Self { raft, runtime, callers, statuses, gathered })
     }
 
     /// Waits until the entry is applied. One that comes alone goes at once; while some are under way,
@@ -58,6 +69,22 @@ impl Proposals {
             self.runtime.spawn(async move { group.run().await });
         }
         answer.await.unwrap_or(Err(RaftError::Fatal(Fatal::Stopped)))
+    }
+
+    /// Where a group takes three times as long as usual, a disk or a node is held up: followers that rest step in.
+    async fn see_through(
+        self: Arc<Self>,
+        written: impl Stream<Item = Told> + Unpin,
+        senders: Vec<Sender>,
+    ) {
+        let (begun, usual) = (Instant::now(), self.lock().takes);
+        let mut answering = pin!(answer(written, senders));
+        if timeout(usual * 3, &mut answering).await.is_err() {
+            self.statuses.entries.hurry();
+            answering.await;
+        }
+        // One stall does not make the next seem usual.
+        self.lock().takes = (usual * 7 + begun.elapsed().min(usual * 3 + GROUP_TIME_MAX)) / 8;
     }
 
     fn lock(&self) -> MutexGuard<'_, Gathered> {
@@ -91,7 +118,7 @@ impl Group {
             let Ok(written) = self.proposals.raft.client_write_many(entries).await else {
                 continue;
             };
-            let mut answering = Box::pin(answer(written, senders));
+            let mut answering = Box::pin(Arc::clone(&self.proposals).see_through(written, senders));
             // The quorum may be far away, or gone: then raft has to tell that to those who come meanwhile.
             if timeout(GROUP_TIME_MAX, &mut answering).await.is_err() {
                 self.proposals.runtime.spawn(answering);
@@ -109,10 +136,7 @@ impl Drop for Group {
     }
 }
 
-async fn answer(
-    mut written: impl Stream<Item = Result<WriteResult<TypeConfig>, Fatal<TypeConfig>>> + Unpin,
-    senders: Vec<oneshot::Sender<Written>>,
-) {
+async fn answer(mut written: impl Stream<Item = Told> + Unpin, senders: Vec<Sender>) {
     for sender in senders {
         let Some(Ok(one)) = written.next().await else { return };
         let outcome = one.map(|written| written.response).map_err(RaftError::APIError);

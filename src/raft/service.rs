@@ -180,7 +180,11 @@ impl raft_server::Raft for RaftService {
         if !self.candidacy.may_vote(request.leadership_transfer) {
             return Ok(Response::new(self.refuse_vote()));
         }
+        let (term, last) = (request.vote.leader_id.term, request.last_log_id);
         let answer = self.raft.pre_vote(request).await.map_err(raft_error)?;
+        if answer.last_log_id > last {
+            self.candidacy.note_ahead(term);
+        }
         Ok(Response::new(encode_vote_response(&answer)))
     }
 
@@ -230,6 +234,8 @@ impl raft_server::Raft for RaftService {
     ) -> Result<Response<proto::ReadIndexResponse>, Status> {
         let admitted = self.admit(&request)?;
         admitted.check(request.get_ref().header.as_ref(), admitted.peer)?;
+        // Who asks will wait until it has applied so far.
+        self.statuses.entries.hurry();
         match self.raft.get_read_linearizer(ReadPolicy::ReadIndex).await {
             Ok(linearizer) => {
                 let read = encode_log_id(linearizer.read_log_id().log_id());

@@ -27,7 +27,14 @@ impl RaftLog {
         }
         tracing::info!(node, "the leader's process has ended: another is elected");
         // One after the other, so that they do not take each other's votes.
-        tokio::time::sleep(STAGGER * self.voters_above(node)).await;
+        if let Some(others) = self.voters_above(node).checked_sub(1) {
+            tokio::time::sleep(STAGGER * others).await;
+            // But not after one that cannot win, as a follower that was resting.
+            drop(
+                tokio::time::timeout(STAGGER, self.candidacy.ahead_after(vote.leader_id.term))
+                    .await,
+            );
+        }
         for _ in 0..TRIES_MAX {
             let now = self.raft.server_metrics().borrow_watched().vote;
             if now != vote || !self.candidacy.may_stand() {

@@ -1,3 +1,4 @@
+mod service;
 mod snapshots;
 
 use std::collections::BTreeMap;

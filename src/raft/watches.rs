@@ -126,7 +126,9 @@ async fn follow(raft: Raft, candidacy: Arc<Candidacy>, look: Duration, known: Kn
         statuses.retain(|id| membership.get_node(&id).is_some());
         // Amid a change of voters there are two quorums to make.
         let is_plain = membership.get_joint_config().len() == 1;
-        statuses.pace.set_voters(membership.voter_ids().filter(|id| is_plain && *id != now.id));
+        for pace in [&statuses.heartbeats, &statuses.entries] {
+            pace.set_voters(membership.voter_ids().filter(|id| is_plain && *id != now.id));
+        }
         let changed = tokio::select! {
             changed = metrics.changed() => changed.is_ok(),
             () = turns(&candidacy, leaderless, look) => true,

@@ -52,6 +52,8 @@ struct Appends {
     /// The last message had several entries.
     is_busy: bool,
     put_off_until: Pin<Box<Sleep>>,
+    /// Quicker ones make a quorum: nothing is taken from raft before.
+    rests_until: Option<Instant>,
     stalled: Pin<Box<Sleep>>,
 }
 
@@ -60,6 +62,8 @@ struct Range {
     previous: Option<LogId>,
     last: Option<LogId>,
     bytes: usize,
+    /// Where it had several entries.
+    sent_busy: Option<Instant>,
     /// Raft has made another since that ends at the same entry.
     is_repeated: bool,
     /// Until its answer.
@@ -87,6 +91,7 @@ impl Connection {
             put_off: None,
             is_busy: false,
             put_off_until: Box::pin(sleep(Duration::ZERO)),
+            rests_until: None,
             stalled: Box::pin(sleep(STALL)),
         };
         appends.send(&first);
@@ -115,7 +120,9 @@ impl Appends {
         responses: &mut Streaming<proto::AppendResponse>,
     ) -> Result<Option<Answer>, Failed> {
         loop {
+            let rests_until = self.rests_until;
             let has_room = self.call.is_some()
+                && rests_until.is_none()
                 && self.under_way.len() < UNDER_WAY_MAX
                 && self.under_way.iter().map(|one| one.bytes).sum::<usize>() < UNDER_WAY_BYTES_MAX;
             tokio::select! {
@@ -129,6 +136,9 @@ impl Appends {
                     }
                 }
                 message = input.next(), if has_room => self.take(message),
+                () = self.statuses.entries.rested(rests_until), if rests_until.is_some() => {
+                    self.rests_until = None;
+                }
                 () = &mut self.put_off_until, if self.put_off.is_some() => self.send_put_off(),
                 () = &mut self.stalled, if !self.under_way.is_empty() => {
                     return Err(unreachable_because("no answer to appended entries"));
@@ -175,6 +185,7 @@ impl Appends {
             previous: message.prev_log_id,
             last: message.entries.last().map(|entry| entry.log_id).or(message.prev_log_id),
             bytes: encoded.encoded_len(),
+            sent_busy: self.is_busy.then(Instant::now),
             is_repeated: false,
             _timed: Timed::begin(self.measured.append.clone()),
         });
@@ -190,10 +201,13 @@ impl Appends {
         if let Some(status) = &response.status {
             self.statuses.note(self.header.target, status);
         }
-        let Range { previous, last, is_repeated, .. } =
+        let Range { previous, last, is_repeated, sent_busy, .. } =
             self.under_way.pop_front().ok_or_else(|| unreachable_because("an answer too many"))?;
         Ok(match decode_append(response, previous)? {
             AppendEntriesResponse::Success => {
+                if let Some(sent) = sent_busy {
+                    self.keep_pace(sent);
+                }
                 let was_withheld = std::mem::replace(&mut self.is_withheld, is_repeated);
                 if is_repeated {
                     // Who is always a little behind is seen to come along all the same.
@@ -211,6 +225,13 @@ impl Appends {
                 Some(Err(StreamAppendError::HigherVote(vote)))
             }
         })
+    }
+
+    /// Only groups count: a lone writer has whichever follower is first.
+    fn keep_pace(&mut self, sent: Instant) {
+        let (pace, now) = (&self.statuses.entries, Instant::now());
+        pace.note_answer(self.header.target, sent, now - sent);
+        self.rests_until = pace.rest(self.header.target, now);
     }
 }
 

@@ -1,8 +1,10 @@
+use futures_util::FutureExt as _;
+
 use super::*;
 
 /// Followers 0, 1, ..., which have just answered in so many microseconds.
 fn answered(takes: &[u64], now: Instant) -> Pace {
-    let pace = Pace::default();
+    let pace = Pace::of_entries();
     pace.set_voters(0..takes.len() as u64);
     for (node, took) in (0..).zip(takes) {
         pace.note_answer(node, now, Duration::from_micros(*took));
@@ -33,4 +35,22 @@ fn nobody_rests_on_one_that_has_fallen_silent() {
     let later = pace.rest(1, now).unwrap();
     pace.note_answer(1, later, Duration::from_micros(2));
     assert_eq!(pace.rest(1, later), None);
+}
+
+#[tokio::test]
+async fn a_hurry_ends_a_rest_and_none_begins_for_as_long() {
+    let (now, hour) = (Instant::now(), Duration::from_secs(3600));
+    let pace = Pace::new(hour);
+    pace.set_voters(0..2);
+    let answer = |at| (0..2).for_each(|node| pace.note_answer(node, at, hour * node as u32));
+    answer(now);
+    let until = pace.rest(1, now);
+    let mut rested = Box::pin(pace.rested(until));
+    assert!((&mut rested).now_or_never().is_none());
+    pace.hurry();
+    assert!(rested.now_or_never().is_some());
+    assert!(pace.rested(until).now_or_never().is_some());
+    assert_eq!(pace.rest(1, now), None);
+    answer(now + hour * 2);
+    assert!(pace.rest(1, now + hour * 2).is_some());
 }

@@ -7,10 +7,12 @@ use tokio::sync::watch;
 use super::*;
 use crate::log::ReplicatedLog as _;
 use crate::raft::network::appends::{UNDER_WAY_BYTES_MAX, UNDER_WAY_MAX};
+use crate::raft::pace::Pace;
 use crate::raft::tests::{leads, put};
 use crate::raft::{
     MemoryLogStore, MemoryStateStore, NoObserver, Options, Parts, Payload, Profile, RaftLog, Timing,
 };
+use crate::record::Leadership;
 
 async fn scripted(script: Script) -> Network {
     let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
@@ -114,12 +116,10 @@ impl Peers for ById {
     }
 }
 
-/// As a leader finds it that was paused: answers of before wait for it, beside a new read.
-#[tokio::test]
-async fn answers_given_before_a_read_do_not_confirm_it() {
-    let followers = [8, 9].map(|id| (id, watch::Sender::new(Follower::Follows)));
+/// Node 7, once both have its log.
+async fn leader_of(followers: &[(u64, watch::Sender<Follower>); 2]) -> (Arc<RaftLog>, Leadership) {
     let mut peers = BTreeMap::new();
-    for (id, state) in &followers {
+    for (id, state) in followers {
         peers.insert(*id, scripted(follower(state.clone())).await.peers);
     }
     let parts = Parts {
@@ -144,6 +144,14 @@ async fn answers_given_before_a_read_do_not_confirm_it() {
             == 3
     };
     node.raft.wait(Some(STALL)).metrics(both_follow, "both have the log").await.unwrap();
+    (node, leadership)
+}
+
+/// As a leader finds it that was paused: answers of before wait for it, beside a new read.
+#[tokio::test]
+async fn answers_given_before_a_read_do_not_confirm_it() {
+    let followers = [8, 9].map(|id| (id, watch::Sender::new(Follower::Follows)));
+    let (node, leadership) = leader_of(&followers).await;
     let writer = node.clone();
     let write =
         Handle::current().spawn(async move { writer.propose(put(leadership, 1, b"a")).await });
@@ -160,3 +168,43 @@ async fn answers_given_before_a_read_do_not_confirm_it() {
     assert!(read.await.is_err(), "nobody has answered anything that was sent after it");
     node.shutdown().await;
 }
+
+#[tokio::test]
+async fn a_follower_that_rests_is_sent_nothing_until_it_is_hurried() {
+    let mut network = scripted(Arc::new(|_| async {}.boxed())).await;
+    Arc::get_mut(&mut network.statuses).unwrap().entries = Pace::new(HOUR);
+    let pace = &network.statuses.clone().entries;
+    pace.set_voters(8..=9);
+    pace.note_answer(9, Instant::now(), Duration::ZERO);
+    let mut connection = network.new_client(8, &NodeInfo::default()).await;
+    let (made, mut input) = mpsc::channel(1);
+    made.try_send(message((0, 1))).unwrap();
+    let input = stream::poll_fn(move |context| input.poll_recv(context));
+    let mut answers = connection.pipeline(input).await.unwrap();
+    answers.next().await.unwrap().unwrap().unwrap();
+    // It is the slower one, but a lone writer is not kept from it.
+    for (range, is_taken) in [((1, 3), true), ((3, 5), false)] {
+        made.try_send(message(range)).unwrap();
+        assert!(poll_immediate(answers.next()).await.is_none());
+        assert_eq!(made.capacity() == 1, is_taken, "{range:?}");
+        if !is_taken {
+            pace.hurry();
+        }
+        assert_eq!(answers.next().await.unwrap().unwrap().unwrap().unwrap().index, range.1);
+    }
+}
+
+#[tokio::test]
+async fn a_write_that_is_held_up_ends_all_rests() {
+    let followers = [8, 9].map(|id| (id, watch::Sender::new(Follower::Follows)));
+    let (node, leadership) = leader_of(&followers).await;
+    tokio::select! {
+        biased;
+        () = node.statuses.entries.rested(Some(Instant::now() + HOUR)) => {}
+        written = node.propose(put(leadership, 1, b"a")) => panic!("{written:?}"),
+        () = tokio::time::sleep(STALL) => panic!("nobody was hurried"),
+    }
+    node.shutdown().await;
+}
+
+const HOUR: Duration = Duration::from_secs(3600);

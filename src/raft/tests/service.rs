@@ -1,0 +1,90 @@
+use futures_util::FutureExt as _;
+use tonic::Request;
+
+use super::*;
+use crate::proto::cluster as proto;
+use crate::proto::cluster::raft_server::Raft as _;
+use crate::raft::types::{LeaderId, Vote, encode_log_id, encode_vote};
+
+const HEADER: Option<proto::Header> = Some(proto::Header { version: VERSION, sender: 8, target: 7 });
+
+fn of_node_8<T>(message: T) -> Request<T> {
+    let mut request = Request::new(message);
+    request.extensions_mut().insert(PeerId(8));
+    request
+}
+
+async fn leading(observer: Arc<dyn ApplyObserver>) -> Arc<RaftLog> {
+    let parts = Parts {
+        id: 7,
+        log: MemoryLogStore::default(),
+        state: Arc::new(MemoryStateStore::default()),
+        observer,
+        peers: Arc::new(NoPeers),
+        options: Options { threads: 1, ..Options::default() },
+    };
+    let node = RaftLog::start(parts).await.unwrap();
+    node.set_candidate(true);
+    node.initialize([(7, NodeInfo::default())].into()).await.unwrap();
+    leads(&node).await;
+    node.begin().await.unwrap();
+    node
+}
+
+#[tokio::test]
+async fn a_node_does_not_leave_its_turn_to_one_that_lacks_entries() {
+    let node = leading(Arc::new(NoObserver)).await;
+    for (term, index, is_ahead) in [(5, 9, false), (6, 0, true)] {
+        let last = Some(encode_log_id(&LogId::new(LeaderId { term: 1, node_id: 7 }, index)));
+        let vote = Some(encode_vote(&Vote::new(term, 8)));
+        let asked = proto::VoteRequest { header: HEADER, vote, last, leadership_transfer: false };
+        node.service().pre_vote(of_node_8(asked)).await.unwrap();
+        assert_eq!(node.candidacy.ahead_after(term - 1).now_or_never().is_some(), is_ahead);
+        assert!(node.candidacy.ahead_after(term).now_or_never().is_none());
+    }
+    node.shutdown().await;
+}
+
+#[tokio::test]
+async fn a_standby_that_reads_does_not_rest() {
+    let node = leading(Arc::new(NoObserver)).await;
+    let mut rested = Box::pin(node.statuses.entries.rested(Some(Instant::now() + DEADLINE)));
+    assert!((&mut rested).now_or_never().is_none());
+    node.service().read_index(of_node_8(proto::ReadIndexRequest { header: HEADER })).await.unwrap();
+    assert!(rested.now_or_never().is_some());
+    node.shutdown().await;
+}
+
+/// Keeps the thread that applies an entry, until it is told to go on.
+struct Holds {
+    begun: tokio::sync::Notify,
+    goes_on: Mutex<std::sync::mpsc::Receiver<()>>,
+}
+
+impl ApplyObserver for Holds {
+    fn on_applied(&self, _: u64, _: &SealedBatch, _: &Bytes, _: &Bytes, _: Applied) {
+        self.begun.notify_one();
+        self.goes_on.lock().unwrap().recv().unwrap_or_default();
+    }
+
+    fn on_installed(&self, _: u64) {}
+
+    fn on_restored(&self, _: u64, _: crate::record::RestoreId) {}
+}
+
+#[tokio::test]
+async fn raft_answers_while_its_only_thread_applies_a_large_entry() {
+    let (go_on, goes_on) = std::sync::mpsc::channel();
+    let holds = Arc::new(Holds { begun: Default::default(), goes_on: Mutex::new(goes_on) });
+    let node = leading(holds.clone()).await;
+    let written = node.propose(put(leads(&node).await.leadership, 1, &vec![0; 1 << 20]));
+    let asked = async {
+        holds.begun.notified().await;
+        let answer = tokio::time::timeout(DEADLINE, node.raft.with_raft_state(|_| ())).await;
+        drop(go_on);
+        answer
+    };
+    let (written, answer) = tokio::join!(written, asked);
+    assert_eq!((written.unwrap(), answer.is_ok()), (Applied::Committed, true));
+    node.shutdown().await;
+}
