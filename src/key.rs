@@ -2,6 +2,9 @@
 
 use std::fmt;
 
+use crate::clock::Timestamp;
+use crate::rng::BASE62;
+
 /// An absolute storage key: a namespace, then a path in it.
 ///
 /// The directory is what stands before the last `/`, that one included, and may be empty.
@@ -33,8 +36,8 @@ impl Key {
         self.path.get(self.directory_length..).unwrap_or_default()
     }
 
-    /// Records of one directory and one cohort are stored side by side. Only those of tokens have
-    /// one: no name that is chosen for a secret or a policy tells the disk what it has in common with another.
+    /// Records of one directory and one cohort are stored side by side. Only those of tokens and of
+    /// secrets' versions have one: no name that is chosen for a secret or a policy tells the disk what it has in common with another.
     pub fn cohort(&self) -> Option<&str> {
         let (_, cohort) = split_cohort(self.name());
         let cohort = cohort?;
@@ -42,7 +45,12 @@ impl Key {
             ("ns", below) => below.split_once('/')?.1,
             (_, below) => below,
         };
-        WITH_COHORTS.iter().any(|directory| below.starts_with(directory)).then_some(cohort)
+        let in_mount = below.strip_prefix("logical/").and_then(|mount| mount.split_once('/'));
+        let has_cohorts = match in_mount {
+            Some((_, directory)) => directory == VERSIONS,
+            None => WITH_COHORTS.iter().any(|directory| below.starts_with(directory)),
+        };
+        has_cohorts.then_some(cohort)
     }
 
     /// What stands for this key's directory in the directory above; `None` at the top.
@@ -56,6 +64,13 @@ impl fmt::Debug for Key {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str("Key(..)")
     }
+}
+
+/// That of a second. The same comes again after 171 days, which does no harm.
+pub fn cohort_at(now: Timestamp) -> String {
+    let rests = std::iter::successors(Some(now.0 / 1000), |rest| Some(rest / 62));
+    let digits = rests.take(COHORT_LENGTH).filter_map(|rest| BASE62.get((rest % 62) as usize));
+    digits.copied().map(char::from).collect()
 }
 
 /// A name without its cohort, and that: `a~0001` is `a` of `0001`. See [`Key::cohort`].
@@ -83,6 +98,9 @@ fn is_cohort(text: &str) -> bool {
 pub const COHORT_LENGTH: usize = 4;
 
 const COHORT_SEPARATOR: char = '~';
+
+/// The directory with cohorts in a mount of secrets, where an engine chooses all names.
+pub const VERSIONS: &str = "versions/";
 
 /// Below a namespace. Part of the format: one more or less would move records.
 const WITH_COHORTS: [&str; 6] = [

@@ -5,19 +5,11 @@
 //! page of the disk to itself. Root tokens have no cohort, as `generate-root` fixes their length; nor have
 //! those that a caller chose.
 
-use crate::clock::Timestamp;
 use crate::crypto::sha256;
 use crate::key::{COHORT_LENGTH, join_cohort, split_cohort};
-use crate::rng::{BASE62, Rng};
+use crate::rng::Rng;
 use crate::secret::Secret;
 use crate::text::hex;
-
-/// The same comes again after 171 days, which does no harm.
-pub(super) fn cohort_at(now: Timestamp) -> String {
-    let rests = std::iter::successors(Some(now.0 / 1000), |rest| Some(rest / 62));
-    let digits = rests.take(COHORT_LENGTH).filter_map(|rest| BASE62.get((rest % 62) as usize));
-    digits.copied().map(char::from).collect()
-}
 
 /// `cohort` may be empty; `suffix` tells the namespace.
 pub(super) fn draw_token(rng: &dyn Rng, cohort: &str, suffix: &str) -> Secret<String> {

@@ -10,7 +10,7 @@ use super::{batch, home};
 use crate::clock::Timestamp;
 use crate::expiry::{Expiry, Filing, minute_after};
 use crate::identity::IdentityStore;
-use crate::key::split_cohort;
+use crate::key::{cohort_at, split_cohort};
 use crate::lease::{LeaseStore, PrefixMark, PrefixMarks};
 use crate::request::{Error, Params, TokenType};
 use crate::rng::Rng;
@@ -325,7 +325,7 @@ impl<'s, 't> TokenStore<'s, 't> {
             let token = batch::seal(self.scope, rng, &entry, &suffix)?;
             return Ok((token, entry));
         }
-        let cohort = if entry.is_root() { String::new() } else { names::cohort_at(now) };
+        let cohort = if entry.is_root() { String::new() } else { cohort_at(now) };
         let token = id.unwrap_or_else(|| names::draw_token(rng, &cohort, &suffix));
         let name = storage_name(&token);
         if self.get(&name)?.is_some() {

@@ -31,13 +31,23 @@ fn records_of_a_cohort_lie_side_by_side_and_no_others() {
         assert_ne!(one, other);
         one[..20] == other[..20]
     };
-    for directory in ["root/core/token/id", "ns/1/core/token/id", "root/core/expiry/7"] {
+    for directory in [
+        "root/core/token/id",
+        "ns/1/core/token/id",
+        "root/core/expiry/7",
+        "ns/1/logical/1/versions",
+    ] {
         assert!(are_neighbours(directory, ["a~0001", "b~0001"]), "{directory}");
         assert!(!are_neighbours(directory, ["a~0001", "a~0002"]), "{directory}");
         assert!(!are_neighbours(directory, ["a~001/", "b~001/"]), "{directory}");
     }
-    for directory in ["root/core/policy", "root/mount/1/core/token/id", "ns/1/mount/core/token/id"]
-    {
+    for directory in [
+        "root/core/policy",
+        "root/mount/1/core/token/id",
+        "ns/1/mount/core/token/id",
+        "root/logical/1/secrets/versions",
+        "root/logical/1/versions/a",
+    ] {
         assert!(!are_neighbours(directory, ["a~0001", "b~0001"]), "{directory}");
     }
 }

@@ -6,7 +6,8 @@ use crate::proto::cluster as proto;
 use crate::proto::cluster::raft_server::Raft as _;
 use crate::raft::types::{LeaderId, Vote, encode_log_id, encode_vote};
 
-const HEADER: Option<proto::Header> = Some(proto::Header { version: VERSION, sender: 8, target: 7 });
+const HEADER: Option<proto::Header> =
+    Some(proto::Header { version: VERSION, sender: 8, target: 7 });
 
 fn of_node_8<T>(message: T) -> Request<T> {
     let mut request = Request::new(message);

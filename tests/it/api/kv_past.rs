@@ -111,6 +111,31 @@ fn nothing_is_left_of_a_secret_after_the_window() {
     assert_eq!(line(server.write("kv/undelete/a", &recycled)), "404");
 }
 
+#[test]
+fn versions_that_were_stored_without_a_cohort_are_read_pruned_and_deleted() {
+    let server = server();
+    let nothing = records(&server);
+    server.change("root/logical/uuid-kv/", |mount| {
+        let secret = json!({
+            "id": "i", "current_version": 1, "created": 0, "updated": 0, "max_versions": 2,
+            "versions": {"1": {"created": 0}},
+        });
+        mount.put("metadata/a", &secret).unwrap();
+        mount.put("versions/i.1", &json!({"x": 1})).unwrap();
+    });
+    for (number, stored) in [(2, ["i.1", "i.2~se13"]), (3, ["i.2~se13", "i.3~te13"])] {
+        server.set_time(number);
+        write(&server, "a", number);
+        let before = server.send(Read, "kv/data/a", &json!({"version": number - 1}), &server.root);
+        assert_eq!(data(before.unwrap())["data"]["x"], number - 1);
+        server.change("root/logical/uuid-kv/", |mount| {
+            assert_eq!(mount.list("versions").unwrap(), stored);
+        });
+    }
+    server.delete("kv/metadata/a").unwrap();
+    assert_eq!(records(&server), nothing);
+}
+
 /// Whatever the mount keeps of secrets, deleted ones too.
 fn records(server: &Server) -> usize {
     let mut count = 0;

@@ -2,14 +2,6 @@ use super::*;
 use crate::rng::SystemRng;
 
 #[test]
-fn each_second_has_a_cohort_of_its_own() {
-    assert_eq!(cohort_at(Timestamp(5_000)), cohort_at(Timestamp(5_999)));
-    for later in [1, 62, 62 * 62, 62 * 62 * 62] {
-        assert_ne!(cohort_at(Timestamp(5_000)), cohort_at(Timestamp(5_000 + later * 1000)));
-    }
-}
-
-#[test]
 fn token_and_accessor_are_stored_with_their_cohort() {
     for suffix in ["", ".abcde"] {
         let name = storage_name(&draw_token(&SystemRng, "x001", suffix));

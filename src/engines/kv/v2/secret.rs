@@ -8,6 +8,7 @@ use super::super::{UPGRADED, unversioned_key};
 use super::config::Config;
 use super::rotation::Rotation;
 use crate::clock::Timestamp;
+use crate::key::{VERSIONS, cohort_at, join_cohort};
 use crate::request::{Error, Params};
 use crate::rng::Rng;
 use crate::txn::{Scope, is_default};
@@ -17,6 +18,10 @@ use crate::txn::{Scope, is_default};
 pub(super) struct Secret {
     /// Names its versions' records; empty until it has moved from version 1's place.
     id: String,
+    /// The records of versions from this one on lie beside others of their second
+    /// ([`crate::key::Key::cohort`]): else each has a page of the disk to itself in a checkpoint.
+    #[serde(default, skip_serializing_if = "is_default")]
+    cohorts_from: Option<u64>,
     /// 0: none was written yet.
     pub(super) current_version: u64,
     /// 0 until the first was pruned, as Vault shows it.
@@ -154,6 +159,7 @@ impl Secret {
         let deletion = config.deletion_time(now, self.delete_version_after);
         self.versions.insert(number, Version::new(now, deletion));
         self.updated = now;
+        self.cohorts_from.get_or_insert(number);
         let key = self.version_key(number);
         // What a transaction has seen, no node looks up again. It changes with the secret's own record
         // alone, so that nothing more can conflict.
@@ -162,9 +168,11 @@ impl Secret {
         let kept = config.versions_max(self.max_versions);
         if number - self.oldest_version >= kept {
             self.oldest_version = number - kept + 1;
-            let newer = self.versions.split_off(&self.oldest_version);
-            for pruned in std::mem::replace(&mut self.versions, newer).into_keys() {
+            while let Some(pruned) = self.versions.keys().next().copied()
+                && pruned < self.oldest_version
+            {
                 let key = self.version_key(pruned);
+                self.versions.remove(&pruned);
                 if mount.exists(&key)? {
                     mount.delete(&key)?;
                 }
@@ -214,6 +222,8 @@ impl Secret {
     /// Makes another secret of it, whose versions' data is to be written yet.
     pub(super) fn rename(&mut self, id: String) {
         self.id = id;
+        // Their places would tell the disk when the original's were written.
+        self.cohorts_from = None;
     }
 
     /// Names its versions' records, wherever it is.
@@ -264,7 +274,10 @@ impl Secret {
     }
 
     fn version_key(&self, number: u64) -> String {
-        format!("versions/{}.{number}", self.id)
+        let has_cohort = self.cohorts_from.is_some_and(|first| first <= number);
+        let version = self.versions.get(&number).filter(|_| has_cohort);
+        let cohort = version.map(|version| cohort_at(version.created));
+        join_cohort(format!("{VERSIONS}{}.{number}", self.id), cohort.as_deref())
     }
 }
 
