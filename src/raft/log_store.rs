@@ -42,6 +42,16 @@ impl DiskLogStore {
         stored.into_iter().map(decode).collect()
     }
 
+    /// As [`Self::read`], not decoded. Where the disk is asked, heartbeats do not wait for it.
+    async fn read_aside(&self, start: u64, end: u64) -> Result<Vec<StoredEntry>, LogError> {
+        if start >= end || self.log.is_cached(start) {
+            return self.log.read(start..end, CHUNK_BYTES_MAX);
+        }
+        let log = self.log.clone();
+        let read = tokio::task::spawn_blocking(move || log.read(start..end, CHUNK_BYTES_MAX)).await;
+        read.unwrap_or_else(|error| Err(LogError::Stopped(error.to_string())))
+    }
+
     /// A range as openraft gives it, from its first index to the one after its last.
     fn bounds(&self, range: &impl RangeBounds<u64>) -> (u64, u64) {
         let after = |index: &u64| index.saturating_add(1);
@@ -90,7 +100,7 @@ impl RaftLogReader<TypeConfig> for DiskLogStore {
         let reading = Reading { log: self.clone(), start, end, chunk: Vec::new().into_iter() };
         futures_util::stream::unfold(Some(reading), |reading| async move {
             let mut reading = reading?;
-            match reading.next().transpose()? {
+            match reading.next().await.transpose()? {
                 Ok(entry) => Some((Ok(entry), Some(reading))),
                 Err(error) => Some((Err(error), None)),
             }
@@ -108,15 +118,7 @@ impl RaftLogReader<TypeConfig> for DiskLogStore {
         start: u64,
         end: u64,
     ) -> Result<Vec<Entry>, io::Error> {
-        let log = self.log.clone();
-        let read = move || log.read(start..end, CHUNK_BYTES_MAX);
-        // For a node that is far behind the disk is asked: heartbeats do not wait for that.
-        let read = if self.log.is_cached(start) {
-            read()
-        } else {
-            tokio::task::spawn_blocking(read).await.map_err(io::Error::other)?
-        };
-        match read {
+        match self.read_aside(start, end).await {
             // The stream to a node that was given up reads on for a moment. Nothing is sent then; as an
             // error it would end this node.
             Err(LogError::Purged { .. }) => Ok(Vec::new()),
@@ -130,15 +132,16 @@ struct Reading {
     log: DiskLogStore,
     start: u64,
     end: u64,
-    chunk: std::vec::IntoIter<Entry>,
+    chunk: std::vec::IntoIter<StoredEntry>,
 }
 
 impl Reading {
-    fn next(&mut self) -> io::Result<Option<Entry>> {
+    async fn next(&mut self) -> io::Result<Option<Entry>> {
         if self.chunk.len() == 0 {
-            self.chunk = self.log.read(self.start, self.end)?.into_iter();
+            let read = self.log.read_aside(self.start, self.end).await;
+            self.chunk = read.map_err(io::Error::other)?.into_iter();
         }
-        let entry = self.chunk.next();
+        let entry = self.chunk.next().map(decode).transpose()?;
         if let Some(entry) = &entry {
             self.start = entry.log_id.index.saturating_add(1);
         }
