@@ -22,8 +22,8 @@ pub(super) struct Candidacy {
     silence_min: Duration,
     heard_again: Notify,
     candidate: watch::Sender<bool>,
-    /// The last term for which one has stood whose log was behind this node's.
-    ahead_in: watch::Sender<u64>,
+    /// Since a leader was last heard, one has wanted to lead whose log was behind this node's.
+    is_ahead: watch::Sender<bool>,
 }
 
 /// Of leaders, whichever they are.
@@ -45,7 +45,7 @@ impl Candidacy {
             silence_min: timing.heartbeat * 2,
             heard_again: Notify::new(),
             candidate: watch::Sender::new(false),
-            ahead_in: watch::Sender::new(0),
+            is_ahead: watch::Sender::new(false),
         }
     }
 
@@ -66,6 +66,7 @@ impl Candidacy {
             self.heard_again.notify_one();
         }
         heard.at = now;
+        self.is_ahead.send_if_modified(std::mem::take);
     }
 
     /// Returns when a silence has ended since the last call. For one caller.
@@ -73,14 +74,14 @@ impl Candidacy {
         self.heard_again.notified().await;
     }
 
-    /// Another wants to lead in `term`, and lacks entries that this node has.
-    pub(super) fn note_ahead(&self, term: u64) {
-        self.ahead_in.send_replace(term);
+    /// Another wants to lead, and lacks entries that this node has.
+    pub(super) fn note_ahead(&self) {
+        self.is_ahead.send_replace(true);
     }
 
-    /// Returns once that was so in a term after this one.
-    pub(super) async fn ahead_after(&self, term: u64) {
-        drop(self.ahead_in.subscribe().wait_for(|ahead_in| *ahead_in > term).await);
+    /// Returns once that was so, since a leader was last heard.
+    pub(super) async fn ahead(&self) {
+        drop(self.is_ahead.subscribe().wait_for(|is_ahead| *is_ahead).await);
     }
 
     /// How long this node, which has just started, goes on leaving elections to others.

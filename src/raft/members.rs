@@ -259,6 +259,8 @@ impl RaftLog {
         }
         let mut leader = self.leader();
         let stopped = |error: &dyn std::fmt::Display| MembershipError::Stopped(error.to_string());
+        // Nothing is written until it has all entries.
+        self.statuses.entries.hurry();
         self.raft.trigger().transfer_leader(to).await.map_err(|fatal| stopped(&fatal))?;
         let own = self.id;
         let another = leader.wait_for(|leader| leader.as_ref().is_some_and(|now| now.id != own));

@@ -180,10 +180,10 @@ impl raft_server::Raft for RaftService {
         if !self.candidacy.may_vote(request.leadership_transfer) {
             return Ok(Response::new(self.refuse_vote()));
         }
-        let (term, last) = (request.vote.leader_id.term, request.last_log_id);
+        let last = request.last_log_id;
         let answer = self.raft.pre_vote(request).await.map_err(raft_error)?;
         if answer.last_log_id > last {
-            self.candidacy.note_ahead(term);
+            self.candidacy.note_ahead();
         }
         Ok(Response::new(encode_vote_response(&answer)))
     }

@@ -27,13 +27,12 @@ impl RaftLog {
         }
         tracing::info!(node, "the leader's process has ended: another is elected");
         // One after the other, so that they do not take each other's votes.
-        if let Some(others) = self.voters_above(node).checked_sub(1) {
-            tokio::time::sleep(STAGGER * others).await;
-            // But not after one that cannot win, as a follower that was resting.
-            drop(
-                tokio::time::timeout(STAGGER, self.candidacy.ahead_after(vote.leader_id.term))
-                    .await,
-            );
+        let turn = STAGGER * self.voters_above(node);
+        if self.configuration().iter().filter(|member| member.voter).count() <= 3 {
+            // The other cannot win without this node's vote, nor get it if it was resting.
+            drop(tokio::time::timeout(turn, self.candidacy.ahead()).await);
+        } else {
+            tokio::time::sleep(turn).await;
         }
         for _ in 0..TRIES_MAX {
             let now = self.raft.server_metrics().borrow_watched().vote;

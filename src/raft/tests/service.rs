@@ -34,15 +34,17 @@ async fn leading(observer: Arc<dyn ApplyObserver>) -> Arc<RaftLog> {
 
 #[tokio::test]
 async fn a_node_does_not_leave_its_turn_to_one_that_lacks_entries() {
-    let node = leading(Arc::new(NoObserver)).await;
-    for (term, index, is_ahead) in [(5, 9, false), (6, 0, true)] {
-        let last = Some(encode_log_id(&LogId::new(LeaderId { term: 1, node_id: 7 }, index)));
-        let vote = Some(encode_vote(&Vote::new(term, 8)));
+    let node = alone(MemoryLogStore::default(), Arc::new(MemoryStateStore::default())).await;
+    node.initialize([7, 8, 9].map(|id| (id, NodeInfo::default())).into()).await.unwrap();
+    let is_ahead = || node.candidacy.ahead().now_or_never().is_some();
+    for last in [Some(LogId::new(LeaderId { term: 1, node_id: 9 }, 9)), None] {
+        let (vote, last) = (Some(encode_vote(&Vote::new(5, 8))), last.as_ref().map(encode_log_id));
         let asked = proto::VoteRequest { header: HEADER, vote, last, leadership_transfer: false };
         node.service().pre_vote(of_node_8(asked)).await.unwrap();
-        assert_eq!(node.candidacy.ahead_after(term - 1).now_or_never().is_some(), is_ahead);
-        assert!(node.candidacy.ahead_after(term).now_or_never().is_none());
+        assert_eq!(is_ahead(), last.is_none());
     }
+    node.candidacy.hear();
+    assert!(!is_ahead());
     node.shutdown().await;
 }
 
