@@ -21,11 +21,15 @@ pub fn keep_pages_small() {
 
 /// What a checkpoint frees is wanted again within seconds: given back at once, as `mimalloc` would, each page
 /// of it is a fault then. [`give_back`] does not wait.
+///
+/// Whole pieces of 32 MiB go back at once: a thread that took one over would keep all of it for good, such as
+/// that in which a segment of the log was read at the start.
 pub fn keep_freed_pages() {
     #[expect(unsafe_code, reason = "as in `mimalloc.h`")]
     // SAFETY: it is called before there are other threads, which may read the option.
     unsafe {
         mi_option_set(PURGE_DELAY, PURGE_DELAY_MILLISECONDS);
+        mi_option_set(ARENA_PURGE_MULTIPLIER, 0);
     }
 }
 
@@ -50,6 +54,8 @@ pub fn collect() {
 /// `mi_option_purge_delay`.
 const PURGE_DELAY: libc::c_int = 15;
 const PURGE_DELAY_MILLISECONDS: libc::c_long = 5000;
+/// `mi_option_arena_purge_mult`.
+const ARENA_PURGE_MULTIPLIER: libc::c_int = 24;
 
 static ASKED: AtomicU64 = AtomicU64::new(0);
 

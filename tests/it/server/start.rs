@@ -176,6 +176,20 @@ fn data_of_another_cluster_is_refused() {
 }
 
 #[test]
+fn a_node_that_starts_again_does_not_keep_the_log_that_it_has_read() {
+    let folder = tempfile::tempdir().unwrap();
+    let text = raft(&folder.path().join("data")) + LISTENER;
+    for start in ["first", "second"] {
+        let mut server = Process::configured(folder.path(), &text);
+        server.address();
+        let status = fs::read_to_string(format!("/proc/{}/status", server.id())).unwrap();
+        let line = status.lines().find_map(|line| line.strip_prefix("RssAnon:")).unwrap();
+        let kibibytes: u64 = line.trim_end_matches("kB").trim().parse().unwrap();
+        assert!(kibibytes < 30_000, "{kibibytes} KiB after the {start} start");
+    }
+}
+
+#[test]
 fn responses_name_the_node_where_they_are_told_to() {
     let folder = tempfile::tempdir().unwrap();
     let text = raft(&folder.path().join("data"))
