@@ -1,5 +1,6 @@
 mod forwarding;
 mod harness;
 mod joining;
+mod membership;
 mod replication;
 mod trust;

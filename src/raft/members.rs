@@ -201,17 +201,23 @@ impl RaftLog {
     /// # Errors
     /// As the variants of [`MembershipError`] say.
     pub async fn remove(&self, id: u64) -> Result<(), MembershipError> {
-        let members = self.raft.metrics().borrow_watched().membership_config.clone();
-        members.get_node(&id).ok_or(MembershipError::Unknown)?;
-        let ids = BTreeSet::from([id]);
-        // A voter, or who is just becoming one, goes from the list of nodes with the second half of the
-        // change.
-        self.change(if members.voter_ids().any(|voter| voter == id) {
-            ChangeMembers::RemoveVoters(ids)
-        } else {
-            ChangeMembers::RemoveNodes(ids)
-        })
-        .await
+        let members = || self.raft.metrics().borrow_watched().membership_config.clone();
+        members().get_node(&id).ok_or(MembershipError::Unknown)?;
+        let change = async || {
+            let ids = BTreeSet::from([id]);
+            // Asked in its turn: the change before may have given or taken the vote. A voter goes from
+            // the list of nodes with the second half of the change.
+            let votes = self.raft.with_raft_state(move |state| {
+                state.membership_state.effective().voter_ids().any(|voter| voter == id)
+            });
+            let changes = if votes.await? {
+                ChangeMembers::RemoveVoters(ids)
+            } else {
+                ChangeMembers::RemoveNodes(ids)
+            };
+            self.raft.change_membership(changes, false).await.map(drop)
+        };
+        self.settled(change).await
     }
 
     /// Takes over a member's new addresses.
@@ -317,17 +323,17 @@ impl RaftLog {
         self.settled(change).await
     }
 
-    /// Does the second half of a change of voters that a leader before this one has begun: nobody
-    /// else will, and until then both the old voters and the new ones must agree to everything, so
-    /// that the loss of one node may stop all.
+    /// Does the second half of a change of voters that a leader before this one has begun, or that
+    /// this one has given up waiting for: nobody else will, and until then both the old voters and
+    /// the new ones must agree to everything, so that the loss of one node may stop all.
     async fn finish_change(&self) {
         let now = self.raft.metrics().borrow_watched().clone();
         let members = &now.membership_config;
         let is_half_done = members.membership().get_joint_config().len() > 1;
-        let begun_by = members.log_id().map(|id| id.leader_id);
-        if !self.is_leader() || !is_half_done || begun_by == Some(now.vote.leader_id) {
+        if !self.is_leader() || !is_half_done {
             return;
         }
+        let Ok(_nobody_is_at_it) = self.changing.try_lock() else { return };
         let unchanged =
             Precondition::LastMembershipLogId { last_membership_log_id: *members.log_id() };
         let nothing_more = ChangeMembers::AddVoterIds(BTreeSet::new());
@@ -340,12 +346,14 @@ impl RaftLog {
         }
     }
 
-    /// Waits for the change before.
+    /// Waits for the change before: this node's, or one that it has found under way.
     async fn settled(
         &self,
         change: impl AsyncFn() -> Result<(), RaftError<TypeConfig, ClientWriteError<TypeConfig>>>,
     ) -> Result<(), MembershipError> {
         let deadline = Instant::now() + IN_PROGRESS_WAIT;
+        let turn = tokio::time::timeout_at(deadline, self.changing.lock()).await;
+        let _one_at_a_time = turn.map_err(|_| MembershipError::InProgress)?;
         loop {
             // Without a quorum, raft would wait until there is one.
             let changed = tokio::time::timeout(AGREEMENT_WAIT, change()).await;
@@ -360,7 +368,7 @@ impl RaftLog {
     }
 }
 
-/// While this node leads: finishes what a leader before it has begun, and where it is sealed, hands
+/// While this node leads: finishes changes that were left half done, and where it is sealed, hands
 /// over as soon as another node can lead.
 pub(super) async fn care(raft: Weak<RaftLog>, every: Duration) {
     let mut was_followed = false;

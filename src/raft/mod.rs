@@ -102,6 +102,9 @@ pub struct RaftLog {
     arrived: Mutex<Option<Leadership>>,
     /// The last term whose leader's process this node has seen end; 0: none.
     ended_term: AtomicU64,
+    /// Held over both halves of a change of the membership. Raft would let another change in between
+    /// them, which then decides who stays, while the first is told that it failed.
+    changing: tokio::sync::Mutex<()>,
     proposals: Arc<Proposals>,
     /// Raft shares no thread with requests: a slow one must not look like a dead leader.
     runtime: OwnRuntime,
@@ -195,6 +198,7 @@ impl RaftLog {
             statuses,
             leader: started.leader,
             led: watch::Sender::new(Instant::now()),
+            changing: tokio::sync::Mutex::new(()),
             stopped: started.stopped,
             applied,
             read_index,
