@@ -37,7 +37,8 @@ impl Key {
     }
 
     /// Records of one directory and one cohort are stored side by side. Only those of tokens and of
-    /// secrets' versions have one: no name that is chosen for a secret or a policy tells the disk what it has in common with another.
+    /// secrets' versions have one: no name that is chosen for a secret or a policy tells the disk what
+    /// it has in common with another.
     pub fn cohort(&self) -> Option<&str> {
         let (_, cohort) = split_cohort(self.name());
         let cohort = cohort?;
