@@ -1,8 +1,8 @@
 //! Requests that are at work together take their steps together: all are read, then all run, then all are
 //! answered (Larus and Parkes, *Using Cohort Scheduling to Enhance Server Performance*, 2002).
 //!
-//! One request goes through more code than a processor keeps instructions and branches of. tokio runs next what
-//! was woken last, so each would go all its way alone, and find nothing of what the one before has left there.
+//! tokio runs next what was woken last, so each would go all its way alone. That is measured to cost more, presumably
+//! as one request goes through more code than a processor keeps instructions and branches of.
 
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::task::Poll;
