@@ -61,3 +61,4 @@ pub mod rng;
 pub mod secret;
 pub mod stage;
 pub mod text;
+pub mod threads;

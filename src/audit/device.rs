@@ -109,9 +109,7 @@ impl Device {
             counters.clone(),
             head.clone(),
         );
-        std::thread::Builder::new()
-            .name(format!("audit {name}"))
-            .spawn(move || writer.run(jobs))?;
+        crate::threads::spawn(&format!("audit {name}"), move || writer.run(jobs))?;
         Ok(Self {
             name,
             options,

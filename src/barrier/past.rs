@@ -60,7 +60,7 @@ impl Drop for Past {
     /// have requests to answer.
     fn drop(&mut self) {
         if let Some(Held { view, files }) = self.held.take() {
-            drop(std::thread::Builder::new().name("unload".into()).spawn(move || {
+            drop(crate::threads::spawn("unload", move || {
                 drop(view);
                 drop(files);
             }));

@@ -9,7 +9,7 @@ use std::io::{self, Read as _, Write as _};
 use std::net::TcpStream;
 use std::os::fd::{AsRawFd as _, FromRawFd as _, OwnedFd, RawFd};
 use std::sync::{Arc, mpsc};
-use std::thread::{self, JoinHandle};
+use std::thread::JoinHandle;
 use std::time::Duration;
 
 use nix::sys::signal::SigSet;
@@ -92,7 +92,7 @@ fn entrust(
             hold(connection);
         }
     };
-    let thread = thread::Builder::new().name("presence".into()).spawn(work)?;
+    let thread = crate::threads::spawn("presence", work)?;
     told.recv().map_err(io::Error::other)??;
     // SAFETY: the thread's `connection` closes the number in its own table, so that nothing owns the
     // one in this table any more.

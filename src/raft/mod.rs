@@ -152,11 +152,9 @@ impl RaftLog {
         L: RaftLogStorage<TypeConfig>,
     {
         let config = Arc::new(parts.options.raft().map_err(StartError::Options)?);
-        let runtime = tokio::runtime::Builder::new_multi_thread()
+        let runtime = crate::threads::runtime()
             .worker_threads(parts.options.threads.max(1))
             .thread_name("raft")
-            .on_thread_park(crate::allocator::collect)
-            .enable_all()
             .build()?;
         let handle = runtime.handle().clone();
         // From here on a start that fails, or is given up, must not wait for it either.

@@ -33,9 +33,7 @@ pub fn run(args: &Args, env: &Env, io: &mut Io<'_>) -> Result<(), Failure> {
     raise_file_limit();
     crate::allocator::keep_pages_small();
     crate::allocator::keep_freed_pages();
-    let runtime = tokio::runtime::Builder::new_multi_thread()
-        .on_thread_park(crate::allocator::collect)
-        .enable_all()
+    let runtime = crate::threads::runtime_of_requests()
         .build()
         .map_err(|error| Failure::local(format!("the runtime cannot start: {error}")))?;
     let ended = runtime.block_on(async {

@@ -54,7 +54,7 @@ pub fn remove_paced(path: &Path) -> io::Result<()> {
         && file.metadata().is_ok_and(|metadata| metadata.len() > REMOVE_STEP_BYTES)
     {
         // Whatever fails, the rest goes as the file is closed.
-        drop(std::thread::Builder::new().name("remove".into()).spawn(move || shrink(&file)));
+        drop(crate::threads::spawn("remove", move || shrink(&file)));
     }
     Ok(())
 }

@@ -17,6 +17,7 @@ const LAYERS: &[(&str, &[&str])] = &[
     ("secret", &[]),
     ("stage", &[]),
     ("text", &[]),
+    ("threads", &["allocator"]),
     ("key", &["clock", "rng"]),
     ("mount", &["text"]),
     ("client", &["rng", "secret", "text"]),
@@ -28,7 +29,7 @@ const LAYERS: &[(&str, &[&str])] = &[
     ("audit_log", &["clock", "crypto", "text"]),
     ("request", &["clock", "proto", "record", "secret"]),
     ("costly", &["request"]),
-    ("store", &["clock", "record", "telemetry"]),
+    ("store", &["clock", "record", "telemetry", "threads"]),
     (
         "http",
         &["clock", "duration", "network", "record", "request", "rng", "secret", "stage", "text"],
@@ -51,6 +52,7 @@ const LAYERS: &[(&str, &[&str])] = &[
             "rng",
             "telemetry",
             "text",
+            "threads",
             "txn",
         ],
     ),
@@ -67,6 +69,7 @@ const LAYERS: &[(&str, &[&str])] = &[
             "rng",
             "secret",
             "telemetry",
+            "threads",
             "txn",
         ],
     ),
@@ -76,8 +79,11 @@ const LAYERS: &[(&str, &[&str])] = &[
         &["clock", "duration", "expiry", "log", "mount", "request", "rng", "secret", "txn"],
     ),
     ("policy_store", &["clock", "policy", "request", "telemetry", "text", "txn"]),
-    ("raft", &["allocator", "clock", "log", "proto", "record", "store", "telemetry"]),
-    ("cluster", &["clock", "log", "proto", "raft", "record", "request", "rng", "secret"]),
+    ("raft", &["clock", "log", "proto", "record", "store", "telemetry", "threads"]),
+    (
+        "cluster",
+        &["clock", "log", "proto", "raft", "record", "request", "rng", "secret", "threads"],
+    ),
     ("lease", &["clock", "expiry", "key", "mount", "request", "text", "txn"]),
     ("quota", &["lease", "namespace", "record", "request", "txn"]),
     ("router", &["framework", "mount", "namespace", "record", "request", "txn"]),
@@ -282,6 +288,7 @@ const LAYERS: &[(&str, &[&str])] = &[
             "rng",
             "secret",
             "server",
+            "threads",
         ],
     ),
 ];
@@ -313,8 +320,7 @@ fn modules_import_only_lower_layers() {
             .iter()
             .find(|(name, _)| *name == module)
             .unwrap_or_else(|| panic!("{}: add `{module}` to LAYERS", file.display()));
-        let is_test = file.file_stem().is_some_and(|stem| stem == "tests")
-            || file.components().any(|part| part.as_os_str() == "tests");
+        let is_test = is_test(&file);
         for (number, line) in text.lines().enumerate() {
             for used in line.split("crate::").skip(1) {
                 let used = used.split(|c: char| !c.is_alphanumeric() && c != '_').next().unwrap();
@@ -337,6 +343,25 @@ fn modules_import_only_lower_layers() {
         }
         assert!(lower.insert(*module), "LAYERS: `{module}` stands twice");
     }
+}
+
+#[test]
+fn threads_are_started_in_one_place() {
+    for (file, text) in sources() {
+        let is_free = ["cli", "threads"].contains(&module_of(&file).as_str()) || is_test(&file);
+        for way in ["thread::Builder", "thread::spawn", "new_multi_thread"] {
+            assert!(
+                is_free || !text.contains(way),
+                "{}: use `crate::threads`, not `{way}`: it would be bound to one processor",
+                file.display(),
+            );
+        }
+    }
+}
+
+fn is_test(file: &Path) -> bool {
+    file.file_stem().is_some_and(|stem| stem == "tests")
+        || file.components().any(|part| part.as_os_str() == "tests")
 }
 
 #[test]

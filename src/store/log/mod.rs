@@ -481,7 +481,7 @@ impl Threads {
         name: &str,
         run: impl FnOnce() + Send + 'static,
     ) -> Result<(), Error> {
-        let thread = std::thread::Builder::new().name(name.to_owned()).spawn(run);
+        let thread = crate::threads::spawn(name, run);
         let thread = thread.map_err(Error::io("start a thread for", folder))?;
         self.running.lock().unwrap_or_else(PoisonError::into_inner).push(thread);
         Ok(())

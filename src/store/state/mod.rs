@@ -487,9 +487,7 @@ struct Worker {
 impl Worker {
     fn start(shared: Arc<Shared>, folder: &Path) -> Result<Self, Error> {
         let committer = shared.clone();
-        let thread = std::thread::Builder::new()
-            .name("state-checkpoint".to_owned())
-            .spawn(move || while committer.step() {})
+        let thread = crate::threads::spawn("state-checkpoint", move || while committer.step() {})
             .map_err(Error::io("start a thread for", folder))?;
         Ok(Self { shared, running: Mutex::new(Some(thread)) })
     }
