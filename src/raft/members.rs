@@ -57,6 +57,9 @@ pub enum MembershipError {
     Stopped(String),
 }
 
+/// What raft says of a change of the membership.
+type Changed = Result<(), RaftError<TypeConfig, ClientWriteError<TypeConfig>>>;
+
 impl RaftLog {
     /// The newest membership, committed or not.
     pub fn configuration(&self) -> Vec<Member> {
@@ -326,37 +329,48 @@ impl RaftLog {
     /// Does the second half of a change of voters that a leader before this one has begun, or that
     /// this one has given up waiting for: nobody else will, and until then both the old voters and
     /// the new ones must agree to everything, so that the loss of one node may stop all.
-    async fn finish_change(&self) {
-        let now = self.raft.metrics().borrow_watched().clone();
-        let members = &now.membership_config;
-        let is_half_done = members.membership().get_joint_config().len() > 1;
-        if !self.is_leader() || !is_half_done {
-            return;
+    async fn finish_change(&self) -> Changed {
+        let members = self.raft.metrics().borrow_watched().membership_config.clone();
+        // Without a quorum it would stay in the way of a change that goes back to the old voters.
+        if members.get_joint_config().len() < 2 || !self.has_quorum() {
+            return Ok(());
         }
-        let Ok(_nobody_is_at_it) = self.changing.try_lock() else { return };
         let unchanged =
             Precondition::LastMembershipLogId { last_membership_log_id: *members.log_id() };
         let nothing_more = ChangeMembers::AddVoterIds(BTreeSet::new());
         // Who loses its vote stays as a learner: whether it is to go is not told here.
-        let finished = self.raft.change_membership_if(nothing_more, true, [unchanged]);
-        match tokio::time::timeout(AGREEMENT_WAIT, finished).await {
-            Ok(Ok(_)) => tracing::info!("a change of voters that was half done is finished"),
+        match self.raft.change_membership_if(nothing_more, true, [unchanged]).await {
+            Ok(_) => tracing::info!("a change of voters that was half done is finished"),
+            // What was reported was old.
+            Err(RaftError::APIError(ClientWriteError::PreconditionFailed(_))) => {}
+            Err(error) => return Err(error),
+        }
+        Ok(())
+    }
+
+    /// [`Self::finish_change`], unless another change is at work, which sees to it.
+    async fn finish_left_change(&self) {
+        let Ok(_nobody_is_at_it) = self.changing.try_lock() else { return };
+        match tokio::time::timeout(AGREEMENT_WAIT, self.finish_change()).await {
+            Ok(Ok(())) => {}
             Ok(Err(error)) => tracing::debug!(%error, "a change of voters is still half done"),
             Err(_) => tracing::warn!("a change of voters is half done, and finds no quorum"),
         }
     }
 
     /// Waits for the change before: this node's, or one that it has found under way.
-    async fn settled(
-        &self,
-        change: impl AsyncFn() -> Result<(), RaftError<TypeConfig, ClientWriteError<TypeConfig>>>,
-    ) -> Result<(), MembershipError> {
+    async fn settled(&self, change: impl AsyncFn() -> Changed) -> Result<(), MembershipError> {
         let deadline = Instant::now() + IN_PROGRESS_WAIT;
         let turn = tokio::time::timeout_at(deadline, self.changing.lock()).await;
         let _one_at_a_time = turn.map_err(|_| MembershipError::InProgress)?;
         loop {
+            let changed = async {
+                // Else this one would end it, and take out who was only to lose its vote.
+                self.finish_change().await?;
+                change().await
+            };
             // Without a quorum, raft would wait until there is one.
-            let changed = tokio::time::timeout(AGREEMENT_WAIT, change()).await;
+            let changed = tokio::time::timeout(AGREEMENT_WAIT, changed).await;
             let Ok(changed) = changed else { return Err(MembershipError::Uncertain) };
             match changed.map_err(membership_error) {
                 Err(MembershipError::InProgress) if Instant::now() < deadline => {
@@ -384,7 +398,7 @@ pub(super) async fn care(raft: Weak<RaftLog>, every: Duration) {
             counter!("raft.transition.leader_lease_timeout").increment(1);
         }
         was_followed = is_followed;
-        raft.finish_change().await;
+        raft.finish_left_change().await;
         if raft.is_leader()
             && !raft.candidacy.accepts_transfer()
             && let Some(to) = raft.successor()

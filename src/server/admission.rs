@@ -285,7 +285,8 @@ impl Control {
         };
         let removed = self.removed_ids()?;
         for member in node.raft().configuration() {
-            if !member.leader && removed.contains(&member.id) {
+            // A leader has no vote where it has given up on its own removal half way.
+            if !(member.leader && member.voter) && removed.contains(&member.id) {
                 self.remove_member(member.id).await?;
             }
         }

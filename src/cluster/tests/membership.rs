@@ -1,15 +1,32 @@
 //! Changes of the membership that meet each other, or are given up.
 
 use std::pin::{Pin, pin};
+use std::sync::{Arc, Barrier};
 
 use futures_util::FutureExt as _;
 
 use super::harness::*;
-use crate::raft::Options;
+use crate::raft::{Options, Profile, Timing};
 
-/// Takes a change of voters as far as its first half, which is committed; nobody goes on with it.
-async fn first_half<T>(world: &World, change: Pin<&mut impl Future<Output = T>>) {
-    assert!(change.now_or_never().is_none());
+/// With one thread for raft, which [`step`] holds up, and timers so long that `a` leads on all the same.
+async fn three() -> World {
+    let timing = Timing::new(Profile::Lan, 10);
+    World::of(&["a", "b", "c"], Options { timing, threads: 1, ..Options::default() }).await
+}
+
+/// Lets a change send raft its next message, and raft carry that out. The first of a demotion is its
+/// first half.
+async fn step<T>(world: &World, change: Pin<&mut impl Future<Output = T>>) {
+    let both = Arc::new(Barrier::new(2));
+    let held = both.clone();
+    drop(world.node("a").raft.runtime().unwrap().spawn(async move {
+        held.wait();
+        held.wait();
+    }));
+    both.wait();
+    let has_ended = change.now_or_never().is_some();
+    both.wait();
+    assert!(!has_ended);
     world.put(1, b"after it in the log").await;
 }
 
@@ -32,14 +49,13 @@ async fn become_members(world: &World, expected: &[(&str, bool)]) {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 1)]
 async fn no_change_comes_between_the_halves_of_another() {
-    let world = World::of(&["a", "b", "c"], Options::default()).await;
+    let world = three().await;
     let raft = &world.node("a").raft;
     let mut demoted = pin!(raft.demote(world.id("b")));
-    first_half(&world, demoted.as_mut()).await;
+    step(&world, demoted.as_mut()).await;
     let mut removed = pin!(raft.remove(world.id("c")));
     for _ in 0..3 {
-        assert!(removed.as_mut().now_or_never().is_none(), "it waits for its turn");
-        world.put(1, b"raft has had time for it").await;
+        step(&world, removed.as_mut()).await;
     }
     demoted.await.unwrap();
     removed.await.unwrap();
@@ -48,10 +64,10 @@ async fn no_change_comes_between_the_halves_of_another() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 1)]
 async fn who_loses_its_vote_while_its_removal_waits_is_removed() {
-    let world = World::of(&["a", "b", "c"], Options::default()).await;
+    let world = three().await;
     let (raft, b) = (&world.node("a").raft, world.id("b"));
     let mut demoted = pin!(raft.demote(b));
-    first_half(&world, demoted.as_mut()).await;
+    step(&world, demoted.as_mut()).await;
     let (removed, demoted) = tokio::join!(biased; raft.remove(b), demoted);
     demoted.unwrap();
     removed.unwrap();
@@ -60,7 +76,32 @@ async fn who_loses_its_vote_while_its_removal_waits_is_removed() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 1)]
 async fn a_leader_finishes_the_change_that_it_has_given_up_waiting_for() {
-    let world = World::of(&["a", "b", "c"], Options::default()).await;
-    first_half(&world, pin!(world.node("a").raft.demote(world.id("b")))).await;
+    let world = three().await;
+    step(&world, pin!(world.node("a").raft.demote(world.id("b")))).await;
     become_members(&world, &[("a", true), ("b", false), ("c", true)]).await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 1)]
+async fn the_next_change_keeps_who_was_half_way_to_losing_its_vote() {
+    let world = three().await;
+    let raft = &world.node("a").raft;
+    let mut demoted = Box::pin(raft.demote(world.id("b")));
+    step(&world, demoted.as_mut()).await;
+    let mut removed = pin!(raft.remove(world.id("c")));
+    // It is next in turn.
+    step(&world, removed.as_mut()).await;
+    drop(demoted);
+    removed.await.unwrap();
+    become_members(&world, &[("a", true), ("b", false)]).await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 1)]
+async fn a_leader_that_has_lost_its_vote_can_take_itself_out() {
+    let world = three().await;
+    let (raft, a) = (&world.node("a").raft, world.id("a"));
+    step(&world, pin!(raft.demote(a))).await;
+    become_members(&world, &[("a", false), ("b", true), ("c", true)]).await;
+    raft.remove(a).await.unwrap();
+    let next = world.leader(|name| name != "a").await;
+    assert_eq!(world.node(next).raft.configuration().len(), 2);
 }
