@@ -2,7 +2,8 @@
 
 use std::collections::BTreeMap;
 use std::net::SocketAddr;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::{Mutex, PoisonError};
 
 use serde_json::{Map, Value, json};
 use tokio::sync::Notify;
@@ -18,16 +19,19 @@ use crate::sys;
 pub struct NodeProcess {
     /// Without secrets.
     configuration: Map<String, Value>,
-    in_flight: Arc<InFlight>,
+    in_flight: InFlight,
+    /// Requests so far.
+    entered: AtomicU64,
     /// Asks whoever runs the node to do what SIGHUP does.
     reload: Notify,
 }
 
-/// Requests at work, by id.
-type InFlight = Mutex<BTreeMap<String, Shown>>;
+/// Requests at work, by the order in which they came.
+type InFlight = Mutex<BTreeMap<u64, Shown>>;
 
 /// What is told of a request at work. Few ask, so that it is written only then.
 struct Shown {
+    id: String,
     begun: Timestamp,
     remote: Option<SocketAddr>,
     path: String,
@@ -47,9 +51,9 @@ impl Shown {
 }
 
 /// A request at work, until it is dropped.
-pub struct AtWork {
-    id: String,
-    requests: Arc<InFlight>,
+pub struct AtWork<'p> {
+    number: u64,
+    requests: &'p InFlight,
 }
 
 impl NodeProcess {
@@ -58,16 +62,17 @@ impl NodeProcess {
     }
 
     /// Shows the request among those under way. What it holds is what the listener let in.
-    pub fn enter(&self, request: &Request, now: Timestamp) -> AtWork {
+    pub fn enter(&self, request: &Request, now: Timestamp) -> AtWork<'_> {
         let shown = Shown {
+            id: request.id.clone(),
             begun: now,
             remote: request.remote,
             path: request.path.clone(),
             operation: request.operation,
         };
-        let requests = self.in_flight.clone();
-        requests.lock().unwrap_or_else(PoisonError::into_inner).insert(request.id.clone(), shown);
-        AtWork { id: request.id.clone(), requests }
+        let (number, requests) = (self.entered.fetch_add(1, Ordering::Relaxed), &self.in_flight);
+        requests.lock().unwrap_or_else(PoisonError::into_inner).insert(number, shown);
+        AtWork { number, requests }
     }
 
     /// Returns once a reload is asked for.
@@ -76,9 +81,9 @@ impl NodeProcess {
     }
 }
 
-impl Drop for AtWork {
+impl Drop for AtWork<'_> {
     fn drop(&mut self) {
-        self.requests.lock().unwrap_or_else(PoisonError::into_inner).remove(&self.id);
+        self.requests.lock().unwrap_or_else(PoisonError::into_inner).remove(&self.number);
     }
 }
 
@@ -101,7 +106,7 @@ impl sys::Process for NodeProcess {
 
     fn in_flight(&self) -> Map<String, Value> {
         let requests = self.in_flight.lock().unwrap_or_else(PoisonError::into_inner);
-        requests.iter().map(|(id, shown)| (id.clone(), shown.json())).collect()
+        requests.values().map(|shown| (shown.id.clone(), shown.json())).collect()
     }
 
     fn configuration(&self) -> Map<String, Value> {
