@@ -151,7 +151,9 @@ impl Rounds {
 
     /// `before`: how many the last round was for.
     async fn next(&mut self, before: usize) -> Option<Vec<oneshot::Sender<Confirmed>>> {
-        self.asker.callers.let_run(before).await;
+        if before >= MANY {
+            self.asker.callers.let_run(before).await;
+        }
         let mut asked = self.asker.lock();
         self.ended = asked.waiting.is_empty();
         if self.ended {
@@ -170,6 +172,9 @@ impl Drop for Rounds {
         }
     }
 }
+
+/// A round costs little: for fewer, one that is under way while they run is worth more than one for all.
+const MANY: usize = 12;
 
 /// Requests are gathered for so long while a round is under way; then another begins beside it.
 const GATHER_MAX: Duration = Duration::from_millis(1);

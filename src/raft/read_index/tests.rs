@@ -4,7 +4,6 @@ use std::sync::mpsc;
 use futures_util::future::poll_immediate;
 
 use super::*;
-use crate::raft::callers::BUSY;
 use crate::raft::tests::{alone, leads};
 use crate::raft::{MemoryLogStore, MemoryStateStore, NodeInfo};
 
@@ -49,7 +48,7 @@ async fn the_next_question_of_a_busy_node_is_for_all_that_are_ready_too() {
             Handle::current().spawn(async move { node.read_index.ask().await })
         })
         .collect();
-    let answers = rounds.next(BUSY).await.unwrap();
+    let answers = rounds.next(MANY).await.unwrap();
     assert_eq!(answers.len(), READY);
     rounds.asker.round(answers).await;
     assert!(rounds.next(0).await.is_none());
