@@ -204,8 +204,8 @@ impl RaftLog {
     /// # Errors
     /// As the variants of [`MembershipError`] say.
     pub async fn remove(&self, id: u64) -> Result<(), MembershipError> {
-        let members = || self.raft.metrics().borrow_watched().membership_config.clone();
-        members().get_node(&id).ok_or(MembershipError::Unknown)?;
+        let members = self.raft.metrics().borrow_watched().membership_config.clone();
+        members.get_node(&id).ok_or(MembershipError::Unknown)?;
         let change = async || {
             let ids = BTreeSet::from([id]);
             // Asked in its turn: the change before may have given or taken the vote. A voter goes from
@@ -349,7 +349,7 @@ impl RaftLog {
     }
 
     /// [`Self::finish_change`], unless another change is at work, which sees to it.
-    async fn finish_left_change(&self) {
+    async fn finish_change_if_idle(&self) {
         let Ok(_nobody_is_at_it) = self.changing.try_lock() else { return };
         match tokio::time::timeout(AGREEMENT_WAIT, self.finish_change()).await {
             Ok(Ok(())) => {}
@@ -398,7 +398,7 @@ pub(super) async fn care(raft: Weak<RaftLog>, every: Duration) {
             counter!("raft.transition.leader_lease_timeout").increment(1);
         }
         was_followed = is_followed;
-        raft.finish_left_change().await;
+        raft.finish_change_if_idle().await;
         if raft.is_leader()
             && !raft.candidacy.accepts_transfer()
             && let Some(to) = raft.successor()
