@@ -1,7 +1,7 @@
 use super::*;
 use crate::store::state::table::RawKey;
 
-/// LMDB writes pages out before the commit where it holds too many (`mdb_idl_logn_10` in `Cargo.toml`).
+/// LMDB writes pages out before the commit where it holds too many (`mdb_idl_logn_8` in `Cargo.toml`).
 #[test]
 fn a_commit_may_change_more_pages_than_are_held_in_memory() {
     let folder = tempfile::tempdir().unwrap();
