@@ -2,9 +2,13 @@
 //!
 //! Linux often wakes a thread on a processor that is at work, and leaves it waiting there while another idles.
 //! Of two, that wastes a seventh under load: so there each thread of the requests keeps to one. With more
-//! processors, or a quota of them, nothing is bound.
+//! processors nothing is bound, whatever quota the process has of them.
 //!
 //! **Invariant:** a thread inherits the binding of who starts it. So all are started here, and shed it.
+
+mod background;
+
+pub use background::Background;
 
 use std::cell::Cell;
 use std::io;

@@ -1,8 +1,10 @@
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use crate::store::{Error, File, Free, Vfs};
+use crate::threads::Background;
 
 /// The files in the log's folder: segments `<number>.log`, and files that wait to become one.
 ///
@@ -14,6 +16,8 @@ pub(super) struct Files {
     state: Mutex<State>,
     /// Held while a spare is made: whoever needs one meanwhile waits for that one.
     making: Mutex<()>,
+    /// The writer stands still until there is a spare.
+    is_awaited: AtomicBool,
 }
 
 #[derive(Default)]
@@ -67,6 +71,7 @@ impl Files {
             segment_bytes,
             state: Mutex::new(state),
             making: Mutex::new(()),
+            is_awaited: AtomicBool::new(false),
         })
     }
 
@@ -84,9 +89,12 @@ impl Files {
         if let Some(ready) = self.state().spare.take() {
             return Ok(ready);
         }
+        self.is_awaited.store(true, Ordering::Relaxed);
         let _making = self.making.lock().unwrap_or_else(PoisonError::into_inner);
         let ready = self.state().spare.take();
-        ready.map_or_else(|| self.make_spare(), Ok)
+        let spare = ready.map_or_else(|| self.make_spare(), Ok);
+        self.is_awaited.store(false, Ordering::Relaxed);
+        spare
     }
 
     pub(super) fn has_spare(&self) -> bool {
@@ -181,12 +189,13 @@ impl Files {
         let bytes = u64::from(self.segment_bytes);
         file.allocate(bytes).map_err(Error::io("allocate", path))?;
         let zeros = vec![0; FILL_BYTES.min(self.segment_bytes as usize)];
-        let mut offset = 0;
+        let (mut offset, mut work) = (0, Background::begin());
         while offset < bytes {
             let rest = usize::try_from(bytes - offset).unwrap_or(usize::MAX);
             let chunk = zeros.get(..rest.min(zeros.len())).unwrap_or(&zeros);
             file.pwrite(chunk, offset).map_err(Error::io("write", path))?;
             offset += chunk.len() as u64;
+            work.give_way(|| self.is_awaited.load(Ordering::Relaxed));
             // In small steps: the writer's own syncs would have to wait for one large one.
             if offset.is_multiple_of(FILL_SYNC_BYTES) || offset == bytes {
                 file.fdatasync().map_err(Error::io("sync", path))?;

@@ -29,13 +29,14 @@ use std::thread::JoinHandle;
 
 use bytes::Bytes;
 
-use self::overlay::Overlay;
+use self::overlay::{Layer, Overlay};
 use self::place::Place;
 use self::table::{Mark, RawKey};
 use super::apply::{Effects, apply};
 use super::{EntryId, Error, Watermark};
 use crate::clock::Timestamp;
 use crate::record::{Applied, Changes, Leadership, RestoreStep, SealedBatch, SystemKey, ViewError};
+use crate::threads::Background;
 
 /// Told of each entry up to which the state would survive a power cut without the log: the log
 /// may be purged so far. Called on any of the state's threads; may not call the state.
@@ -309,7 +310,7 @@ impl Shared {
             return Err(unreadable(Error::Gap { found: id.index, expected }));
         }
         let result = run(id)?;
-        if self.read().active_bytes() >= self.options.checkpoint_bytes {
+        if self.is_due() {
             drop(self.control());
             self.changed.notify_all();
         }
@@ -351,8 +352,7 @@ impl Shared {
     /// The thread: waits until a checkpoint is due and makes it; `false` when it is to end.
     fn step(&self) -> bool {
         let idle = |control: &mut Control| {
-            let due = self.read().active_bytes() >= self.options.checkpoint_bytes;
-            !due && !control.wanted && !control.closing && control.failure.is_none()
+            !self.is_due() && !control.wanted && !control.closing && control.failure.is_none()
         };
         let control = self.changed.wait_while(self.control(), idle);
         let mut control = control.unwrap_or_else(PoisonError::into_inner);
@@ -367,25 +367,40 @@ impl Shared {
         }
         drop(self.control());
         self.changed.notify_all();
-        result.is_ok()
+        result.map(|layer| layer.into_iter().for_each(|layer| self.free(layer))).is_ok()
     }
 
-    /// Makes a checkpoint of what is applied; nothing where there is nothing new.
-    fn commit(&self) -> Result<(), Error> {
+    /// Makes a checkpoint of what is applied; nothing where there is nothing new. Gives what memory need not hold
+    /// any more.
+    fn commit(&self) -> Result<Option<Arc<Layer>>, Error> {
         let _committer = self.committer();
-        let Some(frozen) = self.write().freeze() else { return Ok(()) };
-        let Some(applied) = frozen.mark.applied else { return Ok(()) };
+        let Some(frozen) = self.write().freeze() else { return Ok(None) };
+        let Some(applied) = frozen.mark.applied else { return Ok(None) };
         if !self.flushed.wait(applied.index) {
             return Err(Error::Stopped("the log has stopped".to_owned()));
         }
         let checkpoint = self.read().checkpoint.clone();
         let mark = (RawKey::mark(), Some(frozen.mark.encode()));
-        checkpoint.commit(&mut frozen.layer.encoded().chain([mark]))?;
+        let mut work = Background::begin();
+        let changes = frozen.layer.encoded().chain([mark]);
+        checkpoint.commit(&mut changes.inspect(|_| work.give_way(|| self.is_due())))?;
         self.write().thaw();
         if let Some(durable) = self.place.committed(&*checkpoint, applied, frozen.layer.bytes)? {
             (self.on_durable)(durable);
         }
-        Ok(())
+        Ok(Some(frozen.layer))
+    }
+
+    /// It is wiped, which takes long too. Where a reader has it yet, that one frees it.
+    fn free(&self, layer: Arc<Layer>) {
+        let Some(Layer { records, .. }) = Arc::into_inner(layer) else { return };
+        let mut work = Background::begin();
+        records.into_iter().for_each(|_| work.give_way(|| self.is_due()));
+    }
+
+    /// Whether the next checkpoint is to begin.
+    fn is_due(&self) -> bool {
+        self.read().active_bytes() >= self.options.checkpoint_bytes
     }
 
     fn install(&self, file: &Path) -> Result<SnapshotInfo, Error> {
