@@ -154,6 +154,7 @@ impl Dialler {
             .connect_timeout(self.maker.connect_timeout)
             .initial_stream_window_size(WINDOW_BYTES)
             .initial_connection_window_size(WINDOW_BYTES)
+            .max_frame_size(FRAME_BYTES)
             .http2_keep_alive_interval(KEEP_ALIVE)
             .keep_alive_timeout(self.maker.connect_timeout.max(KEEP_ALIVE_TIMEOUT))
             .keep_alive_while_idle(true);
@@ -215,6 +216,7 @@ impl Connector {
         let name = ServerName::try_from("node").map_err(io::Error::other)?;
         let mut stream = TlsConnector::from(config).connect(name, tcp).await?;
         self.check(&stream)?;
+        stream.get_mut().1.set_buffer_limit(Some(FRAME_BYTES as usize));
         maker.addresses.know(self.node, &address);
         let exporter = exporter(stream.get_ref().1)?;
         let purpose = self.purpose;
@@ -365,6 +367,9 @@ const TOKEN_CONNECT: Duration = Duration::from_secs(5);
 const FORWARD_CONNECTIONS: usize = 2;
 
 const WINDOW_BYTES: u32 = 4 * 1024 * 1024;
+
+/// Each frame of HTTP/2 is a system call, and wakes the other node: a group of entries is to fit into one.
+pub(super) const FRAME_BYTES: u32 = 256 * 1024;
 
 /// A node whose host has gone is noticed after both.
 pub(super) const KEEP_ALIVE: Duration = Duration::from_secs(1);

@@ -18,7 +18,7 @@ use tokio::sync::{Semaphore, broadcast, watch};
 use tokio_rustls::TlsAcceptor;
 use tokio_rustls::server::TlsStream;
 
-use super::dial::{KEEP_ALIVE, KEEP_ALIVE_TIMEOUT, exporter};
+use super::dial::{FRAME_BYTES, KEEP_ALIVE, KEEP_ALIVE_TIMEOUT, exporter};
 use super::hello::{self, Ends, Hello, Purpose, Refusal, Role, UnsealedProof};
 use super::identity::Identity;
 use super::presence::BEAT;
@@ -178,6 +178,7 @@ impl Server {
         let Some(config) = config else { return Ok(None) };
         let handshake = async {
             let mut stream = TlsAcceptor::from(config).accept(tcp).await?;
+            stream.get_mut().1.set_buffer_limit(Some(FRAME_BYTES as usize));
             let said = hello::hear(&mut stream).await?;
             self.judge(stream, said, from).await
         };
@@ -327,6 +328,7 @@ impl Greeted {
             .keep_alive_timeout(KEEP_ALIVE_TIMEOUT)
             .initial_stream_window_size(WINDOW_BYTES)
             .initial_connection_window_size(WINDOW_BYTES)
+            .max_frame_size(FRAME_BYTES)
             .max_concurrent_streams(STREAMS_MAX);
         let connection = builder.serve_connection(TokioIo::new(stream), service);
         let mut ended = entered.ended.clone();
