@@ -30,6 +30,9 @@ pub struct Forwarded {
     pub finished: Vec<Numbers>,
     /// In which the node leads to which it is sent.
     pub leader_term: u64,
+    /// The sender, where its vote was still for that leader after the request had come to it. Who receives the
+    /// request is told that it was so; who it was, the connection tells.
+    pub witness: Option<u64>,
 }
 
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
@@ -118,10 +121,15 @@ pub(super) fn encode(forwarded: &Forwarded) -> Result<proto::Request, Error> {
         proxied_milliseconds,
         finished: forwarded.finished.iter().flat_map(|(first, last)| [*first, *last]).collect(),
         leader_term: forwarded.leader_term,
+        follows: forwarded.witness.is_some(),
     })
 }
 
-pub(super) fn decode(message: proto::Request) -> Result<Forwarded, ForwardError> {
+/// `peer`: who has sent it, as the connection has proven.
+pub(super) fn decode(
+    message: proto::Request,
+    peer: Option<u64>,
+) -> Result<Forwarded, ForwardError> {
     if message.version > VERSION {
         return Err(ForwardError::Malformed("version: upgrade this node"));
     }
@@ -151,8 +159,7 @@ pub(super) fn decode(message: proto::Request) -> Result<Forwarded, ForwardError>
         remote: remote.map_err(|_| ForwardError::Malformed("remote"))?,
         client_certificates: message.client_certificates.iter().map(|der| der.to_vec()).collect(),
         headers: headers.collect(),
-        // Told by the connection, never by the message.
-        forwarded_from: None,
+        forwarded_from: peer.map(|peer| peer.to_string()),
     };
     Ok(Forwarded {
         request,
@@ -161,6 +168,7 @@ pub(super) fn decode(message: proto::Request) -> Result<Forwarded, ForwardError>
         hops: message.hops,
         finished: finished.iter().map(|[first, last]| (*first, *last)).collect(),
         leader_term: message.leader_term,
+        witness: peer.filter(|_| message.follows),
     })
 }
 

@@ -200,7 +200,7 @@ impl forward_server::Forward for Forwarding {
     ) -> Result<Response<Answers>, Status> {
         let (peer, this) = (peer(&request), Arc::new(self.clone()));
         let handle = move |message| {
-            let (peer, this) = (peer.clone(), Arc::clone(&this));
+            let this = Arc::clone(&this);
             async move {
                 let outcome = this.handler.handle(received(message, peer)?).await;
                 Ok(encode_answer(outcome, *this.applied.borrow()))
@@ -246,18 +246,17 @@ impl Forwarding {
     }
 }
 
-fn peer<T>(request: &Request<T>) -> Option<String> {
-    request.extensions().get::<PeerId>().map(|PeerId(peer)| peer.to_string())
+fn peer<T>(request: &Request<T>) -> Option<u64> {
+    request.extensions().get::<PeerId>().map(|PeerId(peer)| *peer)
 }
 
-fn received(message: proto::Request, peer: Option<String>) -> Result<Forwarded, Status> {
-    let forwarded = decode(message);
+fn received(message: proto::Request, peer: Option<u64>) -> Result<Forwarded, Status> {
+    let forwarded = decode(message, peer);
     let mut forwarded = forwarded.map_err(|error| Status::invalid_argument(error.to_string()))?;
     if forwarded.hops > HOPS_MAX {
         return Err(Status::resource_exhausted("forwarded too often"));
     }
     forwarded.remaining = forwarded.remaining.min(REMAINING_MAX);
-    forwarded.request.forwarded_from = peer;
     Ok(forwarded)
 }
 

@@ -4,3 +4,4 @@ mod joining;
 mod membership;
 mod replication;
 mod trust;
+mod witness;

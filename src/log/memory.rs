@@ -23,6 +23,8 @@ struct Log {
     /// Told of each entry that took effect.
     observer: Option<Observer>,
     fate: Fate,
+    /// The only one that counts.
+    witness: Option<u64>,
 }
 
 /// What happens to the next proposal.
@@ -48,6 +50,7 @@ impl Default for Log {
             asked: Vec::new(),
             observer: None,
             fate: Fate::Applied,
+            witness: None,
         }
     }
 }
@@ -81,6 +84,11 @@ impl MemoryLog {
     /// Lets a test put something between what a request read and the question whether this node leads.
     pub fn before_next_begin(&self, event: impl FnOnce(&Self) + Send + 'static) {
         self.lock().asked.push(Box::new(event));
+    }
+
+    /// As where that node makes a quorum with this one.
+    pub fn trust_witness(&self, witness: u64) {
+        self.lock().witness = Some(witness);
     }
 
     fn point(&self) -> Point {
@@ -139,6 +147,11 @@ impl ReplicatedLog for MemoryLog {
     fn begin_unconfirmed(&self) -> BoxFuture<'_, Result<Point, LogError>> {
         let point = self.point();
         Box::pin(async move { Ok(point) })
+    }
+
+    fn is_confirmed_by(&self, witness: u64, leadership: Leadership) -> bool {
+        let log = self.lock();
+        log.witness == Some(witness) && log.leadership == leadership
     }
 
     fn propose(&self, entry: Bytes) -> BoxFuture<'_, Result<Applied, LogError>> {

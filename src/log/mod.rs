@@ -33,6 +33,12 @@ pub trait ReplicatedLog: Send + Sync {
         self.begin()
     }
 
+    /// Whether this node has all that was committed before a request came to `witness`, a node that has then
+    /// found its own vote to be for this `leadership` still. Where not, [`Self::begin`] finds out.
+    fn is_confirmed_by(&self, _witness: u64, _leadership: Leadership) -> bool {
+        false
+    }
+
     /// Appends one entry (`SealedBatch::entry`) and waits until this node has applied it.
     ///
     /// # Errors

@@ -41,6 +41,7 @@ struct Common {
     log_request: Histogram,
     log_response: Histogram,
     request: Histogram,
+    witnessed: Counter,
 }
 
 impl Measured {
@@ -54,6 +55,7 @@ impl Measured {
             log_request: histogram!("audit.log_request"),
             log_response: histogram!("audit.log_response"),
             request: histogram!("core.handle_request"),
+            witnessed: counter!("request.witnessed"),
         })
     }
 
@@ -68,6 +70,10 @@ impl Measured {
 
     pub(super) fn conflict(&self) {
         self.common().conflict.increment(1);
+    }
+
+    pub(super) fn witnessed(&self) {
+        self.common().witnessed.increment(1);
     }
 
     pub(super) fn audit(&self, is_request: bool, time: Duration, accepted: bool) {

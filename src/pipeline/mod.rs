@@ -3,6 +3,7 @@
 mod attempt;
 mod audited;
 mod authorize;
+mod confirm;
 mod errors;
 mod lease;
 mod lease_quota;
@@ -126,6 +127,8 @@ struct Known {
     is_repeated: bool,
     /// In which it began, or is to begin.
     term: Option<u64>,
+    /// See [`ReplicatedLog::is_confirmed_by`].
+    witness: Option<u64>,
     /// Nobody was asked whether this node leads before it began to read.
     is_unconfirmed: bool,
     /// The next try asks.
@@ -223,15 +226,21 @@ impl Pipeline {
     pub async fn handle(&self, request: &Request) -> Result<Reply, Error> {
         // Boxed here, where it is made: whoever awaits it is copied into boxes of their own, and a
         // copy of all that may ever be in it costs more than the box.
-        Box::pin(self.answer(request, Asked::Reply, None)).await
+        Box::pin(self.answer(request, Asked::Reply, None, None)).await
     }
 
-    /// As [`Self::handle`], in this term alone: the request may have gone elsewhere since.
+    /// As [`Self::handle`], in this term alone: the request may have gone elsewhere since. A `witness`
+    /// may spare it the question to a quorum: see [`ReplicatedLog::is_confirmed_by`].
     ///
     /// # Errors
     /// As [`Self::handle`].
-    pub async fn handle_in(&self, request: &Request, term: u64) -> Result<Reply, Error> {
-        Box::pin(self.answer(request, Asked::Reply, Some(term))).await
+    pub async fn handle_in(
+        &self,
+        request: &Request,
+        term: u64,
+        witness: Option<u64>,
+    ) -> Result<Reply, Error> {
+        Box::pin(self.answer(request, Asked::Reply, Some(term), witness)).await
     }
 
     async fn answer(
@@ -239,9 +248,10 @@ impl Pipeline {
         request: &Request,
         asked: Asked,
         term: Option<u64>,
+        witness: Option<u64>,
     ) -> Result<Reply, Error> {
         let nothing = std::future::ready(Ok(Reply::default()));
-        self.answer_after(request, asked, term, nothing).await
+        self.answer_after(request, asked, (term, witness), nothing).await
     }
 
     /// `act` is what follows a verdict.
@@ -249,14 +259,14 @@ impl Pipeline {
         &self,
         request: &Request,
         asked: Asked,
-        term: Option<u64>,
+        (term, witness): (Option<u64>, Option<u64>),
         act: impl Future<Output = Result<Reply, Error>> + Send,
     ) -> Result<Reply, Error> {
         let begun = Instant::now();
         let deadline = begun + REQUEST_TIME_MAX;
         let mut span = Span::begin("handle", trace::Step::Inner, &request.id);
         let _turn = self.once.turn(request, deadline).await?;
-        let mut known = Known { operation: request.operation, term, ..Known::default() };
+        let mut known = Known { operation: request.operation, term, witness, ..Known::default() };
         let outcome = loop {
             // On the heap, as what follows: it is large, and whoever awaits it is larger yet.
             match guarded(Box::pin(self.attempt(request, asked, &mut known))).await {
@@ -270,7 +280,7 @@ impl Pipeline {
                     }
                 }
                 // What is asked outside may be good for one use: not for a node that leads no longer.
-                Ok(Attempt::Outside(_)) if known.is_unconfirmed => known.asks_first = true,
+                Ok(Attempt::Outside(_)) if !known.has_asked() => known.asks_first = true,
                 Ok(Attempt::Outside(question)) => {
                     known.waits.place = None;
                     if let Err(error) = ask(question, &mut known, deadline).await {
@@ -493,13 +503,7 @@ impl Pipeline {
         (step, outcome): (Step, Option<&Result<Reply, Error>>),
     ) -> Result<Commit, Error> {
         if txn.wrote_nothing() {
-            if !known.is_unconfirmed {
-                return Ok(if txn.is_torn()? { Commit::Conflict(None) } else { Commit::Stands });
-            }
-            let now = self.log.begin().await.map_err(log_error)?;
-            let is_old = now.leadership != txn.leadership() || txn.is_outdated()?;
-            // The next try asks first: what changes all the time does not change that.
-            return Ok(if is_old { Commit::Unconfirmed } else { Commit::Stands });
+            return self.confirm(txn, known).await;
         }
         let batch = match txn.into_batch() {
             Ok(Some(batch)) => batch,

@@ -20,7 +20,7 @@ use crate::clock::Timestamp;
 use crate::crypto::Sha256Writer;
 use crate::record::{Contested, NumberSet, Numbers, OriginId, Remembered, RequestId, View};
 use crate::request::wire::{decode_outcome, encode_outcome};
-use crate::request::{Error, Operation, Reply, Request};
+use crate::request::{Error, Reply, Request};
 use crate::txn::Txn;
 
 /// Part of a request that takes effect by itself.
@@ -141,15 +141,7 @@ impl Pipeline {
         if self.barrier.is_sealed() {
             return Err(Error::Sealed);
         }
-        // What writes is confirmed by its entry.
-        let reads = request.operation == Operation::Read || request.operation.lists();
-        known.is_unconfirmed = !reads && !known.asks_first;
-        let point = if known.is_unconfirmed {
-            self.log.begin_unconfirmed().await
-        } else {
-            self.log.begin().await
-        };
-        let point = point.map_err(log_error)?;
+        let point = self.first_point(request, known).await?;
         if *known.term.get_or_insert(point.leadership.term) != point.leadership.term {
             return Err(Error::NotActive);
         }

@@ -27,6 +27,7 @@ mod state_machine;
 mod succession;
 mod types;
 mod watches;
+mod witness;
 
 pub use config::{Options, Profile, TRANSACTION_BYTES_MOST, Timing};
 pub use disk_state::DiskStateStore;
@@ -67,6 +68,7 @@ use peers::Statuses;
 use proposals::Proposals;
 use read_index::ReadIndex;
 use state_machine::StateMachine;
+use witness::{Noted, NotingLog};
 
 type Raft = openraft::Raft<TypeConfig, StateMachine>;
 
@@ -100,6 +102,7 @@ pub struct RaftLog {
     read_index: Arc<ReadIndex>,
     /// The last leadership in which a quorum has confirmed it: all of earlier ones was applied here by then.
     arrived: Mutex<Option<Leadership>>,
+    noted: Arc<Noted>,
     /// The last term whose leader's process this node has seen end; 0: none.
     ended_term: AtomicU64,
     /// Held over both halves of a change of the membership. Raft would let another change in between
@@ -159,11 +162,13 @@ impl RaftLog {
         let handle = runtime.handle().clone();
         // From here on a start that fails, or is given up, must not wait for it either.
         let runtime = OwnRuntime(Some(runtime));
-        let has_voted = {
+        let vote = {
             use openraft::storage::RaftLogReader as _;
-            parts.log.get_log_reader().await.read_vote().await?.is_some()
+            parts.log.get_log_reader().await.read_vote().await?
         };
-        let candidacy = Arc::new(Candidacy::new(&parts.options.timing, has_voted));
+        let candidacy = Arc::new(Candidacy::new(&parts.options.timing, vote.is_some()));
+        let noted = Arc::new(Noted::new(vote));
+        let log = NotingLog { log: parts.log, noted: noted.clone() };
         let statuses = Arc::new(Statuses::default());
         let machine = StateMachine::new(parts.state.clone(), parts.observer)?;
         let (applied, sizes) = (machine.applied_watch(), machine.sizes());
@@ -175,7 +180,7 @@ impl RaftLog {
             snapshot_timeout: config::SNAPSHOT_TIMEOUT,
         };
         let raft = handle
-            .spawn(Raft::new(parts.id, config, network, parts.log, machine))
+            .spawn(Raft::new(parts.id, config, network, log, machine))
             .await
             .map_err(|error| StartError::Storage(error.to_string()))?
             .map_err(|fatal| StartError::Storage(fatal.to_string()))?;
@@ -201,6 +206,7 @@ impl RaftLog {
             applied,
             read_index,
             arrived: Mutex::default(),
+            noted,
             ended_term: AtomicU64::new(0),
             proposals,
             raft,
@@ -444,6 +450,10 @@ impl ReplicatedLog for RaftLog {
             }
             None => self.begin(),
         }
+    }
+
+    fn is_confirmed_by(&self, witness: u64, leadership: Leadership) -> bool {
+        self.leads_with(witness, leadership)
     }
 
     fn propose(&self, entry: Bytes) -> BoxFuture<'_, Result<Applied, LogError>> {

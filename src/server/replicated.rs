@@ -96,6 +96,11 @@ pub struct Replicated {
 }
 
 impl Replicated {
+    /// See [`Forwarded::witness`].
+    pub(super) fn witness(&self, leader: &Leader) -> Option<u64> {
+        self.raft.witness(Leadership { term: leader.term, node: leader.id })
+    }
+
     /// Reads what is on disk, and takes part from then on, sealed.
     ///
     /// # Errors

@@ -296,6 +296,7 @@ impl Service {
             hops: 1,
             finished,
             leader_term: leader.term,
+            witness: self.control.consensus.replicated().and_then(|node| node.witness(leader)),
         };
         let mut roles = self.control.consensus.roles();
         let sent = self.control.consensus.forward(leader, &forwarded);
@@ -390,7 +391,9 @@ impl Service {
         let handling = async {
             self.check_seen(&forwarded.request).await?;
             match forwarded.wanted {
-                Wanted::Answer => self.pipeline.handle_in(&forwarded.request, term).await,
+                Wanted::Answer => {
+                    self.pipeline.handle_in(&forwarded.request, term, forwarded.witness).await
+                }
                 Wanted::Verdict => {
                     let judged = Box::pin(self.pipeline.judge_in(&forwarded.request, term)).await;
                     judged.map(|()| Reply::default())

@@ -159,6 +159,7 @@ impl Service {
             hops: 1,
             finished: Vec::new(),
             leader_term: leader.term,
+            witness: None,
         };
         let mut roles = self.control.consensus.roles();
         let gone = async {

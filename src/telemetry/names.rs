@@ -75,6 +75,11 @@ pub const METRICS: &[Metric] = &[
         "Times that this node led, and no quorum answered it any more.",
     ),
     of(Kind::Counter, "request.conflicts", "Tries of requests that lost to another one."),
+    of(
+        Kind::Counter,
+        "request.witnessed",
+        "Requests for which no quorum was asked, as the standby that sent them on made one with this node.",
+    ),
     of(Kind::Counter, "seal.decrypt", "Keys that a seal of the configuration has unwrapped."),
     of(
         Kind::Counter,

@@ -164,8 +164,13 @@ fn metrics_of_vault_have_its_names_and_types() {
         }
     }
     // Those with a dot are named after Vault's; our own are not.
-    let own =
-        ["failover.count", "http.requests", "request.conflicts", "http.request.duration_seconds"];
+    let own = [
+        "failover.count",
+        "http.requests",
+        "request.conflicts",
+        "request.witnessed",
+        "http.request.duration_seconds",
+    ];
     let known =
         |name: &str| OF_VAULT.iter().any(|(_, all)| all.split_whitespace().any(|of| of == name));
     for metric in METRICS.iter().filter(|metric| metric.name.contains('.')) {

@@ -262,9 +262,12 @@ fn request_does_not_go_on_under_another_leadership() {
     let put = write(&server, 1, "kv/data/a", &json!({"data": {"v": 1}}));
     server.log.before_next_proposal(MemoryLog::change_leadership);
     assert!(matches!(send(&server, &put), Err(Error::NotActive)));
-    let before = server.block_on(server.pipeline.handle_in(&put, 1));
+    let before = server.block_on(server.pipeline.handle_in(&put, 1, None));
     assert!(matches!(before, Err(Error::NotActive)), "it was sent to the leader of term 1");
-    assert_eq!(data(server.block_on(server.pipeline.handle_in(&put, 2)).unwrap())["version"], 1);
+    assert_eq!(
+        data(server.block_on(server.pipeline.handle_in(&put, 2, None)).unwrap())["version"],
+        1
+    );
 }
 
 #[test]

@@ -73,6 +73,64 @@ fn what_writes_nothing_is_answered_as_things_are_once_the_node_is_known_to_lead(
     assert_eq!(ask().unwrap()["count"], 2);
 }
 
+/// As a standby has sent it on. Node 2 is a witness that counts.
+fn sent_on(
+    server: &Server,
+    operation: Operation,
+    path: &str,
+    witness: Option<u64>,
+) -> Result<Reply, Error> {
+    server.log.trust_witness(2);
+    let token = Some(Arc::new(Secret::new(server.root.clone())));
+    let request = Request { operation, path: path.into(), token, ..Request::default() };
+    server.block_on(server.pipeline.handle_in(&request, 1, witness))
+}
+
+#[test]
+fn no_quorum_is_asked_for_what_has_a_witness_that_counts() {
+    for (operation, path) in [(Operation::Read, "count/up"), (Operation::Update, "count/look")] {
+        for witness in [Some(2), Some(3), None] {
+            let server = Server::with_mounts(vec![("count/", counter())]);
+            server.log.before_next_begin(|log| log.change_leadership());
+            match (witness, sent_on(&server, operation, path, witness)) {
+                (Some(2), Ok(_)) | (Some(3) | None, Err(Error::NotActive)) => {}
+                other => panic!("{path}: {other:?}"),
+            }
+        }
+    }
+}
+
+/// That there is no such mount is nothing that a transaction notes.
+#[test]
+fn read_whose_witness_does_not_count_looks_at_nothing_before_the_quorum_has_answered() {
+    let server = Server::new();
+    let mounts =
+        server.start(Operation::Update, "sys/mounts/kv", &json!({"type": "kv"}), &server.root);
+    let mounts = Box::pin(mounts);
+    server.log.before_next_begin(move |_| {
+        futures_util::FutureExt::now_or_never(mounts).unwrap().unwrap();
+    });
+    let outcome = sent_on(&server, Operation::Read, "kv/a", Some(3));
+    assert!(!matches!(outcome, Err(Error::NoRoute(_))), "{outcome:?}");
+}
+
+#[test]
+fn nothing_is_asked_outside_on_the_word_of_a_witness() {
+    async fn asks(call: &mut Call<'_, Arc<AtomicU64>>, _: NoParams) -> Result<Reply, Error> {
+        let asked = Arc::clone(call.state);
+        let question = || async move { Ok(asked.fetch_add(1, Ordering::Relaxed).into()) };
+        call.ask("code", question).map(|_| Reply::default())
+    }
+    let engine = Engine::new("asks", "A test's.", [Route::new("it", "Ask.").read(asks)]).unwrap();
+    let asked = Arc::new(AtomicU64::new(0));
+    let server = Server::with_mounts(vec![("asks/", engine.mount(asked.clone()).into())]);
+    sent_on(&server, Operation::Read, "asks/it", Some(2)).unwrap();
+    server.log.before_next_begin(|log| log.change_leadership());
+    let outcome = sent_on(&server, Operation::Read, "asks/it", Some(2));
+    assert!(matches!(outcome, Err(Error::NotActive)), "{outcome:?}");
+    assert_eq!(asked.load(Ordering::Relaxed), 1);
+}
+
 /// So it is with what is refused before anything runs.
 #[test]
 fn refusal_of_one_that_may_write_is_of_a_node_that_is_known_to_lead() {

@@ -42,7 +42,7 @@ fn a_request_arrives_as_it_was_sent() {
             remote: Some("[::1]:99".parse().unwrap()),
             client_certificates: vec![vec![1, 2], vec![3]],
             headers: BTreeMap::from([("x-a".into(), vec!["1".into(), "2".into()])]),
-            forwarded_from: None,
+            forwarded_from: Some("2".into()),
         };
         let sent = Forwarded {
             request,
@@ -51,11 +51,12 @@ fn a_request_arrives_as_it_was_sent() {
             hops: 1,
             finished: vec![(3, 4)],
             leader_term: 9,
+            witness: Some(2),
         };
         let message = encode(&sent).unwrap();
         assert_eq!(format!("{message:?}"), "Request(..)", "a token would be shown");
         let bytes = message.encode_to_vec();
-        let got = decode(proto::Request::decode(bytes.as_slice()).unwrap()).unwrap();
+        let got = decode(proto::Request::decode(bytes.as_slice()).unwrap(), Some(2)).unwrap();
         assert_eq!(format!("{got:?}"), format!("{sent:?}"));
         assert!(got.request.token.unwrap().matches(b"token"));
         let order: Vec<_> = got.request.params.keys().cloned().collect();
@@ -63,30 +64,36 @@ fn a_request_arrives_as_it_was_sent() {
     }
 }
 
-#[test]
-fn a_request_without_all_its_parts_arrives_too() {
-    let sent = Forwarded {
+fn least() -> Forwarded {
+    Forwarded {
         request: Request::default(),
         wanted: Wanted::Answer,
         remaining: Duration::ZERO,
         hops: 0,
         finished: Vec::new(),
         leader_term: 0,
-    };
-    let got = decode(encode(&sent).unwrap()).unwrap();
+        witness: None,
+    }
+}
+
+#[test]
+fn a_request_without_all_its_parts_arrives_too() {
+    let sent = least();
+    let got = decode(encode(&sent).unwrap(), None).unwrap();
     assert_eq!(format!("{got:?}"), format!("{sent:?}"));
 }
 
 #[test]
+fn a_witness_is_who_has_the_connection_and_says_that_it_follows() {
+    let cases = [(Some(3), Some(2), Some(2)), (Some(3), None, None), (None, Some(2), None)];
+    for (witness, peer, expected) in cases {
+        let sent = Forwarded { witness, ..least() };
+        assert_eq!(decode(encode(&sent).unwrap(), peer).unwrap().witness, expected);
+    }
+}
+
+#[test]
 fn what_cannot_be_read_is_refused() {
-    let forwarded = || Forwarded {
-        request: Request::default(),
-        wanted: Wanted::Answer,
-        remaining: Duration::ZERO,
-        hops: 0,
-        finished: Vec::new(),
-        leader_term: 0,
-    };
     type Change = fn(&mut proto::Request);
     let changes: [(&str, Change); 7] = [
         ("half a range of numbers", |message| message.finished = vec![1]),
@@ -98,9 +105,9 @@ fn what_cannot_be_read_is_refused() {
         ("an address that is none", |message| message.remote = Some("here".into())),
     ];
     for (why, change) in changes {
-        let mut message = encode(&forwarded()).unwrap();
+        let mut message = encode(&least()).unwrap();
         change(&mut message);
-        assert!(decode(message).is_err(), "{why}");
+        assert!(decode(message, None).is_err(), "{why}");
     }
     assert!(decode_answer(proto::Answer { result: None, applied: 1 }).is_err());
 }
@@ -210,8 +217,9 @@ fn json_passes_as_deep_as_a_listener_takes_it() {
         hops: 1,
         finished: Vec::new(),
         leader_term: 1,
+        witness: None,
     };
-    assert_eq!(decode(encode(&sent).unwrap()).unwrap().request.params, params);
+    assert_eq!(decode(encode(&sent).unwrap(), None).unwrap().request.params, params);
     let answer = encode_answer(Outcome::Answered(Ok(Reply::data(params))), 1);
     assert!(decode_answer(answer).is_ok());
 }

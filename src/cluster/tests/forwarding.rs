@@ -19,6 +19,7 @@ fn forwarded(path: &str) -> Forwarded {
         hops: 1,
         finished: Vec::new(),
         leader_term: 1,
+        witness: None,
     }
 }
 

@@ -169,4 +169,10 @@ fn what_nodes_say_to_each_other_is_told_of_at_both_ends() {
     });
     first.shows("summary", "raft.rpc.requestVote");
     second.shows("counter", "raft.state.candidate");
+    until("a read to have the first node as its witness", || {
+        first.send("GET", "cubbyhole/a", &root, &Value::Null);
+        let text = exchange(&second.address, &get("/v1/sys/metrics?format=prometheus"));
+        let mut lines = text.lines().filter(|line| line.starts_with("vault_request_witnessed"));
+        lines.any(|line| !line.ends_with(" 0")).then_some(())
+    });
 }

@@ -1,0 +1,77 @@
+//! When a request that another node has sent on shows the leader that it leads.
+
+use futures_util::future::poll_immediate;
+
+use super::harness::*;
+use crate::log::ReplicatedLog as _;
+use crate::raft::{Options, Profile, Timing};
+use crate::record::Leadership;
+
+/// `a` leads, and with timers so long that it goes on.
+async fn led(names: &[&'static str]) -> (World, Leadership) {
+    let timing = Timing::new(Profile::Lan, 10);
+    let world = World::of(names, Options { timing, ..Options::default() }).await;
+    let leadership = world.node("a").raft.begin().await.unwrap().leadership;
+    world.put(1, b"after all changes").await;
+    (world, leadership)
+}
+
+fn confirms(world: &World, witness: &str, leadership: Leadership) -> bool {
+    world.node("a").raft.is_confirmed_by(world.id(witness), leadership)
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 1)]
+async fn of_three_each_other_voter_is_a_witness_and_nobody_else() {
+    let (mut world, now) = led(&["a", "b", "c"]).await;
+    world.start("d").await;
+    let learner = world.node("d").info.clone();
+    world.node("a").raft.add_learner(world.id("d"), learner).await.unwrap();
+    world.put(2, b"after that").await;
+    assert_eq!(
+        ["a", "b", "c", "d"].map(|of| confirms(&world, of, now)),
+        [false, true, true, false]
+    );
+    world.holds("b", 2, b"after that").await;
+    assert_eq!(world.node("b").raft.witness(now), Some(world.id("b")));
+    assert!(!confirms(&world, "b", Leadership { term: now.term + 1, ..now }));
+    world.node("a").raft.demote(world.id("b")).await.unwrap();
+    world.put(3, b"after that").await;
+    assert_eq!(["b", "c"].map(|of| confirms(&world, of, now)), [false, true]);
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 1)]
+async fn of_four_two_are_too_few() {
+    let (world, now) = led(&["a", "b", "c", "d"]).await;
+    assert!(!confirms(&world, "b", now));
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 1)]
+async fn no_witness_counts_while_an_entry_is_under_way() {
+    let (world, now) = led(&["a", "b", "c"]).await;
+    let raft = &world.node("a").raft;
+    let before = raft.progress().last_log;
+    world.cut("a", true);
+    let mut proposed = raft.propose(entry(now, 2, b"under way"));
+    let appended = async {
+        // What raft reports may be older than the last entry that it has applied.
+        while raft.progress().last_log <= before.max(Some(*raft.applied().borrow())) {
+            assert!(poll_immediate(&mut proposed).await.is_none());
+            tokio::task::yield_now().await;
+        }
+    };
+    within(appended, "it is in the log").await;
+    assert!(!confirms(&world, "b", now));
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 1)]
+async fn nobody_is_a_witness_for_a_leader_that_has_not_heard_of_the_next() {
+    let world = World::of(&["a", "b", "c"], Options::default()).await;
+    let first = world.leader(|_| true).await;
+    let then = world.node(first).raft.begin().await.unwrap().leadership;
+    world.put(1, b"one").await;
+    world.cut(first, true);
+    world.put_through(|name| name != first, 1, b"two").await;
+    for (name, node) in world.nodes.iter().filter(|(name, _)| **name != first) {
+        assert_eq!(node.raft.witness(then), None, "{name}");
+    }
+}
