@@ -5,6 +5,7 @@
 use tokio::time::Instant;
 
 use super::authorize::Verdict;
+use super::confirm::Confirmation;
 use super::once::{Begun, Step};
 use super::outside::{Acted, outrun};
 use super::{Asked, Attempt, Commit, Known, Pipeline, ROOT_CORE, Spent, past, revoke_spent, wrap};
@@ -64,7 +65,7 @@ impl Pipeline {
                 return Ok(ended);
             }
             txn = self.begin_again(known).await?;
-            known.is_unconfirmed = false;
+            known.confirmation = Confirmation::Quorum;
             if !namespace::Own::is_known(&mut txn.core())? {
                 return Err(outrun());
             }

@@ -5,6 +5,7 @@ mod audited;
 mod authorize;
 mod confirm;
 mod errors;
+mod known;
 mod lease;
 mod lease_quota;
 mod lockout;
@@ -25,24 +26,25 @@ pub use revocation::{ACT_TIME_MAX, Ended, Leases};
 use std::sync::Arc;
 use std::time::Duration;
 
-use crate::audit::{Broker, Devices, PolicyResults, Side};
+use crate::audit::{Broker, Side};
 use crate::auth::token::TokenStore;
 use crate::barrier::{Barrier, Pasts};
 use crate::clock::Clock;
 use crate::framework::{Context, Needs, TtlLimits};
 use crate::identity::WhoCache;
 use crate::log::ReplicatedLog;
-use crate::mount::MountEntry;
-use crate::namespace::{self, Namespace, ROOT_PLACE, Resolved};
+use crate::namespace;
 use crate::policy_store::AclCache;
-use crate::record::{Applied, Contested, RequestId, View};
-use crate::request::{Answers, Caller, Error, Operation, Question, Reply, Request};
+use crate::record::{Applied, Contested, RequestId};
+use crate::request::{Caller, Error, Operation, Question, Reply, Request};
 use crate::rng::Rng;
 use crate::router::{Router, Target};
 use crate::telemetry::trace::{self, Span};
-use crate::txn::{Afterwards, Txn};
+use crate::txn::Txn;
+use confirm::Confirmation;
 pub(crate) use errors::guarded;
 use errors::log_error;
+use known::{Known, Sent};
 use lockout::Lockouts;
 use locks::Locks;
 use measured::Measured;
@@ -113,84 +115,6 @@ enum Asked {
     Verdict,
 }
 
-/// What audit is told on both sides.
-#[derive(Default)]
-struct Known {
-    operation: Operation,
-    caller: Option<Caller>,
-    mount: Option<Arc<MountEntry>>,
-    policies: Option<PolicyResults>,
-    devices: Devices,
-    is_login: bool,
-    audited: bool,
-    /// It had taken effect before.
-    is_repeated: bool,
-    /// In which it began, or is to begin.
-    term: Option<u64>,
-    /// See [`ReplicatedLog::is_confirmed_by`].
-    witness: Option<u64>,
-    /// Nobody was asked whether this node leads before it began to read.
-    is_unconfirmed: bool,
-    /// The next try asks.
-    asks_first: bool,
-    view: Option<Arc<dyn View>>,
-    /// Once quotas were asked: what the client is told of its rate.
-    rate_headers: Option<quota::Headers>,
-    /// The request is the last use of its token.
-    spends_last: bool,
-    /// What is going to be done outside.
-    intention: Option<Intention>,
-    /// `None`: the root namespace, or not looked at yet.
-    namespace: Option<Arc<Namespace>>,
-    /// The path of a namespace on the way that is locked.
-    locked: Option<String>,
-    /// The request as it is in its namespace, where that is another than the root.
-    placed: Option<Arc<Request>>,
-    /// Told once the answer was audited.
-    afterwards: Vec<Afterwards>,
-    /// Of a login: what it has counted.
-    logs_in: lockout::Progress,
-    /// What was answered outside.
-    answers: Answers,
-    /// Under a lease-count quota.
-    place: lease_quota::OwnPlace,
-    waits: once::Waits,
-}
-
-impl Known {
-    /// Notes where a request goes. What it returns is the request within its namespace; `None`
-    /// where it is that already.
-    fn place_in(&mut self, request: &Request, resolved: Resolved) -> Option<Arc<Request>> {
-        let Resolved { namespace, path, locked } = resolved;
-        self.locked = locked;
-        self.placed = (!namespace.is_root()).then(|| {
-            Arc::new(Request {
-                namespace: namespace.path.clone(),
-                namespace_id: namespace.id.clone(),
-                path,
-                ..request.clone()
-            })
-        });
-        self.namespace = Some(namespace);
-        self.placed.clone()
-    }
-
-    /// The namespace's part of every key.
-    fn place(&self) -> String {
-        self.namespace.as_ref().map_or_else(|| ROOT_PLACE.to_owned(), |of| of.place())
-    }
-
-    /// What another try finds out anew: it may find less.
-    fn forget(&mut self, request: &Request) {
-        self.operation = request.operation;
-        self.caller = None;
-        self.mount = None;
-        self.policies = None;
-        self.intention = None;
-        self.afterwards.clear();
-    }
-}
-
 impl Pipeline {
     pub fn new(parts: Parts) -> Self {
         let Parts { audit, barrier, clock, log, rng, router, ttl, value_bytes_max } = parts;
@@ -226,7 +150,7 @@ impl Pipeline {
     pub async fn handle(&self, request: &Request) -> Result<Reply, Error> {
         // Boxed here, where it is made: whoever awaits it is copied into boxes of their own, and a
         // copy of all that may ever be in it costs more than the box.
-        Box::pin(self.answer(request, Asked::Reply, None, None)).await
+        Box::pin(self.answer(request, Asked::Reply, None)).await
     }
 
     /// As [`Self::handle`], in this term alone: the request may have gone elsewhere since. A `witness`
@@ -240,18 +164,17 @@ impl Pipeline {
         term: u64,
         witness: Option<u64>,
     ) -> Result<Reply, Error> {
-        Box::pin(self.answer(request, Asked::Reply, Some(term), witness)).await
+        Box::pin(self.answer(request, Asked::Reply, Some(Sent { term, witness }))).await
     }
 
     async fn answer(
         &self,
         request: &Request,
         asked: Asked,
-        term: Option<u64>,
-        witness: Option<u64>,
+        sent: Option<Sent>,
     ) -> Result<Reply, Error> {
         let nothing = std::future::ready(Ok(Reply::default()));
-        self.answer_after(request, asked, (term, witness), nothing).await
+        self.answer_after(request, asked, sent, nothing).await
     }
 
     /// `act` is what follows a verdict.
@@ -259,14 +182,14 @@ impl Pipeline {
         &self,
         request: &Request,
         asked: Asked,
-        (term, witness): (Option<u64>, Option<u64>),
+        sent: Option<Sent>,
         act: impl Future<Output = Result<Reply, Error>> + Send,
     ) -> Result<Reply, Error> {
         let begun = Instant::now();
         let deadline = begun + REQUEST_TIME_MAX;
         let mut span = Span::begin("handle", trace::Step::Inner, &request.id);
         let _turn = self.once.turn(request, deadline).await?;
-        let mut known = Known { operation: request.operation, term, witness, ..Known::default() };
+        let mut known = Known::of(request, sent);
         let outcome = loop {
             // On the heap, as what follows: it is large, and whoever awaits it is larger yet.
             match guarded(Box::pin(self.attempt(request, asked, &mut known))).await {
@@ -280,7 +203,9 @@ impl Pipeline {
                     }
                 }
                 // What is asked outside may be good for one use: not for a node that leads no longer.
-                Ok(Attempt::Outside(_)) if !known.has_asked() => known.asks_first = true,
+                Ok(Attempt::Outside(_)) if known.confirmation != Confirmation::Quorum => {
+                    known.confirmation = Confirmation::Quorum;
+                }
                 Ok(Attempt::Outside(question)) => {
                     known.waits.place = None;
                     if let Err(error) = ask(question, &mut known, deadline).await {
@@ -288,14 +213,16 @@ impl Pipeline {
                     }
                 }
                 Ok(Attempt::NoRoom) if Instant::now() < deadline => {
-                    known.asks_first = true;
+                    known.confirmation = Confirmation::Quorum;
                     known.waits.for_room().await;
                 }
                 Ok(Attempt::NoRoom) => break Err(Error::Unavailable(once::NO_ROOM.into())),
-                Ok(Attempt::Unconfirmed) => known.asks_first = true,
+                Ok(Attempt::Unconfirmed) => known.confirmation = Confirmation::Quorum,
                 // It says something of what was read, and that may be old.
-                Err(error) if error.is_callers() && known.is_unconfirmed => {
-                    known.asks_first = true;
+                Err(error)
+                    if error.is_callers() && known.confirmation == Confirmation::Outstanding =>
+                {
+                    known.confirmation = Confirmation::Quorum;
                 }
                 Err(error) => break Err(error),
             }
@@ -330,7 +257,7 @@ impl Pipeline {
     /// As [`Self::handle`].
     pub async fn local(&self, request: &Request, target: &Target) -> Result<Reply, Error> {
         let mut txn = Txn::without_storage(self.clock.now());
-        let known = Known { operation: request.operation, ..Known::default() };
+        let known = Known::of(request, None);
         guarded(Box::pin(self.run(&mut txn, request, &known, Some(target)))).await
     }
 
@@ -503,11 +430,13 @@ impl Pipeline {
         (step, outcome): (Step, Option<&Result<Reply, Error>>),
     ) -> Result<Commit, Error> {
         if txn.wrote_nothing() {
-            return self.confirm(txn, known).await;
+            return self.confirm(txn, known.confirmation).await;
         }
         let batch = match txn.into_batch() {
             Ok(Some(batch)) => batch,
-            Ok(None) if known.is_unconfirmed => return Ok(Commit::Unconfirmed),
+            Ok(None) if known.confirmation == Confirmation::Outstanding => {
+                return Ok(Commit::Unconfirmed);
+            }
             Ok(None) => return Ok(Commit::Stands),
             Err(Error::Conflict) => return Ok(Commit::Conflict(None)),
             Err(error) => return Err(error),

@@ -141,7 +141,7 @@ impl Pipeline {
         if self.barrier.is_sealed() {
             return Err(Error::Sealed);
         }
-        let point = self.first_point(request, known).await?;
+        let point = self.first_point(request, &mut known.confirmation).await?;
         if *known.term.get_or_insert(point.leadership.term) != point.leadership.term {
             return Err(Error::NotActive);
         }

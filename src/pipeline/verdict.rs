@@ -1,6 +1,6 @@
 //! Whether a request may be, for what is answered outside of the pipeline.
 
-use super::{Asked, Pipeline};
+use super::{Asked, Pipeline, Sent};
 use crate::request::{Error, Reply, Request};
 
 impl Pipeline {
@@ -10,7 +10,7 @@ impl Pipeline {
     /// # Errors
     /// As [`Self::handle`].
     pub async fn judge(&self, request: &Request) -> Result<(), Error> {
-        self.answer(request, Asked::Verdict, None, None).await.map(drop)
+        self.answer(request, Asked::Verdict, None).await.map(drop)
     }
 
     /// As [`Self::judge`], in this term alone.
@@ -18,7 +18,7 @@ impl Pipeline {
     /// # Errors
     /// As [`Self::handle`].
     pub async fn judge_in(&self, request: &Request, term: u64) -> Result<(), Error> {
-        self.answer(request, Asked::Verdict, Some(term), None).await.map(drop)
+        self.answer(request, Asked::Verdict, Some(Sent { term, witness: None })).await.map(drop)
     }
 
     /// As [`Self::judge`], in this term alone where one is given; then acts, and audit is told
@@ -33,6 +33,7 @@ impl Pipeline {
         term: Option<u64>,
         act: impl Future<Output = Result<Reply, Error>> + Send,
     ) -> Result<Reply, Error> {
-        self.answer_after(request, Asked::Verdict, (term, None), act).await
+        let sent = term.map(|term| Sent { term, witness: None });
+        self.answer_after(request, Asked::Verdict, sent, act).await
     }
 }

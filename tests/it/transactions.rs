@@ -131,6 +131,13 @@ fn nothing_is_asked_outside_on_the_word_of_a_witness() {
     assert_eq!(asked.load(Ordering::Relaxed), 1);
 }
 
+#[test]
+fn what_the_node_does_by_itself_may_delete_what_is_not_there() {
+    let server = Server::new();
+    let deletes = server.pipeline.internal(|txn| txn.core().delete("nothing/here"));
+    server.block_on(deletes).unwrap();
+}
+
 /// So it is with what is refused before anything runs.
 #[test]
 fn refusal_of_one_that_may_write_is_of_a_node_that_is_known_to_lead() {

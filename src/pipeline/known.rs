@@ -1,0 +1,110 @@
+//! What is found out about a request, from its first try to its answer.
+
+use std::sync::Arc;
+
+use super::confirm::Confirmation;
+use super::outside::Intention;
+use super::{lease_quota, lockout, once, quota};
+use crate::audit::{Devices, PolicyResults};
+use crate::mount::MountEntry;
+use crate::namespace::{Namespace, ROOT_PLACE, Resolved};
+use crate::record::View;
+use crate::request::{Answers, Caller, Operation, Request};
+use crate::txn::Afterwards;
+
+/// Audit is told of it on both sides.
+#[derive(Default)]
+pub(super) struct Known {
+    pub(super) operation: Operation,
+    pub(super) caller: Option<Caller>,
+    pub(super) mount: Option<Arc<MountEntry>>,
+    pub(super) policies: Option<PolicyResults>,
+    pub(super) devices: Devices,
+    pub(super) is_login: bool,
+    pub(super) audited: bool,
+    /// It had taken effect before.
+    pub(super) is_repeated: bool,
+    /// In which it began, or is to begin.
+    pub(super) term: Option<u64>,
+    pub(super) confirmation: Confirmation,
+    pub(super) view: Option<Arc<dyn View>>,
+    /// Once quotas were asked: what the client is told of its rate.
+    pub(super) rate_headers: Option<quota::Headers>,
+    /// The request is the last use of its token.
+    pub(super) spends_last: bool,
+    /// What is going to be done outside.
+    pub(super) intention: Option<Intention>,
+    /// `None`: the root namespace, or not looked at yet.
+    pub(super) namespace: Option<Arc<Namespace>>,
+    /// The path of a namespace on the way that is locked.
+    pub(super) locked: Option<String>,
+    /// The request as it is in its namespace, where that is another than the root.
+    pub(super) placed: Option<Arc<Request>>,
+    /// Told once the answer was audited.
+    pub(super) afterwards: Vec<Afterwards>,
+    /// Of a login: what it has counted.
+    pub(super) logs_in: lockout::Progress,
+    /// What was answered outside.
+    pub(super) answers: Answers,
+    /// Under a lease-count quota.
+    pub(super) place: lease_quota::OwnPlace,
+    pub(super) waits: once::Waits,
+}
+
+/// Of a request that another node has sent on.
+#[derive(Clone, Copy)]
+pub(super) struct Sent {
+    /// To the leader of this one: it may have gone elsewhere since.
+    pub(super) term: u64,
+    /// See [`Confirmation::Offered`].
+    pub(super) witness: Option<u64>,
+}
+
+impl Known {
+    /// Before its first try.
+    pub(super) fn of(request: &Request, sent: Option<Sent>) -> Self {
+        let witness = sent.and_then(|sent| sent.witness);
+        Self {
+            operation: request.operation,
+            term: sent.map(|sent| sent.term),
+            confirmation: witness.map_or(Confirmation::Outstanding, Confirmation::Offered),
+            ..Self::default()
+        }
+    }
+
+    /// Notes where a request goes. What it returns is the request within its namespace; `None`
+    /// where it is that already.
+    pub(super) fn place_in(
+        &mut self,
+        request: &Request,
+        resolved: Resolved,
+    ) -> Option<Arc<Request>> {
+        let Resolved { namespace, path, locked } = resolved;
+        self.locked = locked;
+        self.placed = (!namespace.is_root()).then(|| {
+            Arc::new(Request {
+                namespace: namespace.path.clone(),
+                namespace_id: namespace.id.clone(),
+                path,
+                ..request.clone()
+            })
+        });
+        self.namespace = Some(namespace);
+        self.placed.clone()
+    }
+
+    /// The namespace's part of every key.
+    pub(super) fn place(&self) -> String {
+        self.namespace.as_ref().map_or_else(|| ROOT_PLACE.to_owned(), |of| of.place())
+    }
+
+    /// What another try finds out anew: it may find less.
+    pub(super) fn forget(&mut self, request: &Request) {
+        self.operation = request.operation;
+        self.caller = None;
+        self.mount = None;
+        self.policies = None;
+        self.intention = None;
+        self.afterwards.clear();
+    }
+}
