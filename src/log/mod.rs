@@ -17,15 +17,15 @@ use crate::record::{Applied, Leadership, View};
 pub type BoxFuture<'a, T> = Pin<Box<dyn Future<Output = T> + Send + 'a>>;
 
 pub trait ReplicatedLog: Send + Sync {
-    /// A point that includes every entry committed before the call: linearizable.
+    /// A point that includes every entry that any node had applied before the call: linearizable.
     ///
     /// # Errors
     /// [`LogError::NotLeader`] where another node leads, or none.
     fn begin(&self) -> BoxFuture<'_, Result<Point, LogError>>;
 
-    /// As [`Self::begin`], but nobody is asked whether this node leads still. An entry that is proposed from
-    /// there shows it, and conflicts where what was read is old. Who makes none must begin once more, under
-    /// the same leadership, and find what it has read unchanged.
+    /// As [`Self::begin`], but nobody is asked whether this node leads still: if it does, the point includes all
+    /// that any node had applied before the call. An entry that is proposed from there shows it, and conflicts
+    /// where what was read is old. Who makes none must begin once more, under the same leadership, or have a witness.
     ///
     /// # Errors
     /// As [`Self::begin`].
@@ -33,8 +33,8 @@ pub trait ReplicatedLog: Send + Sync {
         self.begin()
     }
 
-    /// Whether this node has all that was committed before a request came to `witness`, a node that has then
-    /// found its own vote to be for this `leadership` still. Where not, [`Self::begin`] finds out.
+    /// Whether nobody had taken over from this `leadership` when a request came to `witness`, a node that has then
+    /// found its own vote to be for it still. Where that cannot be told, [`Self::begin`] finds out.
     fn is_confirmed_by(&self, _witness: u64, _leadership: Leadership) -> bool {
         false
     }

@@ -9,6 +9,7 @@ mod config;
 mod departure;
 mod disk_state;
 mod follower;
+mod inquiry;
 mod log_store;
 mod members;
 mod memory_log;
@@ -47,7 +48,7 @@ pub use watches::{Leader, Progress};
 
 use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
-use std::sync::{Arc, Mutex, OnceLock, PoisonError};
+use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 use bytes::Bytes;
@@ -63,12 +64,13 @@ use crate::log::{BoxFuture, LogError, Point, ReplicatedLog};
 use crate::record::{Applied, FEATURE_LEVEL, Leadership};
 use crate::telemetry::Summary;
 use candidacy::Candidacy;
+use inquiry::Inquiry;
 use network::Network;
 use peers::Statuses;
 use proposals::Proposals;
 use read_index::ReadIndex;
 use state_machine::StateMachine;
-use witness::{Noted, NotingLog};
+use witness::{Given, TappedLog, Witnesses};
 
 type Raft = openraft::Raft<TypeConfig, StateMachine>;
 
@@ -100,9 +102,7 @@ pub struct RaftLog {
     stopped: watch::Receiver<Option<String>>,
     applied: watch::Receiver<u64>,
     read_index: Arc<ReadIndex>,
-    /// The last leadership in which a quorum has confirmed it: all of earlier ones was applied here by then.
-    arrived: Mutex<Option<Leadership>>,
-    noted: Arc<Noted>,
+    witnesses: Arc<Witnesses>,
     /// The last term whose leader's process this node has seen end; 0: none.
     ended_term: AtomicU64,
     /// Held over both halves of a change of the membership. Raft would let another change in between
@@ -167,14 +167,14 @@ impl RaftLog {
             parts.log.get_log_reader().await.read_vote().await?
         };
         let candidacy = Arc::new(Candidacy::new(&parts.options.timing, vote.is_some()));
-        let noted = Arc::new(Noted::new(vote));
-        let log = NotingLog { log: parts.log, noted: noted.clone() };
+        let given = Arc::new(Given::new(vote));
+        let log = TappedLog { log: parts.log, given: given.clone() };
         let statuses = Arc::new(Statuses::default());
         let machine = StateMachine::new(parts.state.clone(), parts.observer)?;
         let (applied, sizes) = (machine.applied_watch(), machine.sizes());
         let network = Network {
             id: parts.id,
-            peers: parts.peers,
+            peers: parts.peers.clone(),
             statuses: statuses.clone(),
             backoff: config::BACKOFF.to_vec(),
             snapshot_timeout: config::SNAPSHOT_TIMEOUT,
@@ -189,7 +189,10 @@ impl RaftLog {
         let started = watches::start(&handle, &raft, &candidacy, &statuses, &parts.options, sizes);
         let every = parts.options.timing.heartbeat;
         let patience = parts.options.timing.election_max;
-        let read_index = ReadIndex::new(raft.clone(), handle.clone(), patience);
+        let witnesses =
+            Arc::new(Witnesses::new(parts.id, given, raft.clone(), started.leader.clone()));
+        let inquiry = Inquiry::new(witnesses.clone(), parts.peers, statuses.clone(), every);
+        let read_index = ReadIndex::new(raft.clone(), inquiry, handle.clone(), patience);
         let proposals = Proposals::new(raft.clone(), handle.clone(), statuses.clone());
         let log = Arc::new(Self {
             id: parts.id,
@@ -205,8 +208,7 @@ impl RaftLog {
             stopped: started.stopped,
             applied,
             read_index,
-            arrived: Mutex::default(),
-            noted,
+            witnesses,
             ended_term: AtomicU64::new(0),
             proposals,
             raft,
@@ -228,6 +230,7 @@ impl RaftLog {
             raft: self.raft.clone(),
             state: self.state.clone(),
             candidacy: self.candidacy.clone(),
+            given: self.witnesses.given.clone(),
             statuses: self.statuses.clone(),
             status: Arc::new(move || own.status(*applied.borrow())),
             heartbeat: self.options.timing.heartbeat,
@@ -373,16 +376,18 @@ impl RaftLog {
 
     async fn linearize(&self) -> Result<Point, LogError> {
         let leadership = self.read_index.ask().await?;
-        *self.arrived.lock().unwrap_or_else(PoisonError::into_inner) = Some(leadership);
-        Ok(Point { leadership, view: self.state.view() })
+        self.witnesses.arrive(leadership);
+        self.point_once_applied(leadership).await
     }
 
-    /// Where this node leads, as far as it knows, and has what was committed before it did.
-    fn arrived(&self) -> Option<Leadership> {
-        let leader = self.leader.borrow();
-        let own = leader.as_ref().filter(|leader| leader.id == self.id)?.leadership;
-        let arrived = *self.arrived.lock().unwrap_or_else(PoisonError::into_inner);
-        arrived.filter(|arrived| *arrived == own)
+    /// A follower may apply an entry before its leader has, and answer reads of it.
+    async fn point_once_applied(&self, leadership: Leadership) -> Result<Point, LogError> {
+        let told = self.statuses.told_committed();
+        if *self.applied.borrow() < told {
+            // It ends with raft.
+            self.applied().wait_for(|now| *now >= told).await.map_err(|_| LogError::NotLeader)?;
+        }
+        Ok(Point { leadership, view: self.state.view() })
     }
 
     async fn write(&self, entry: Bytes) -> Result<Applied, LogError> {
@@ -443,17 +448,14 @@ impl ReplicatedLog for RaftLog {
     }
 
     fn begin_unconfirmed(&self) -> BoxFuture<'_, Result<Point, LogError>> {
-        match self.arrived() {
-            Some(leadership) => {
-                let point = Point { leadership, view: self.state.view() };
-                Box::pin(std::future::ready(Ok(point)))
-            }
+        match self.witnesses.arrived() {
+            Some(leadership) => Box::pin(self.point_once_applied(leadership)),
             None => self.begin(),
         }
     }
 
     fn is_confirmed_by(&self, witness: u64, leadership: Leadership) -> bool {
-        self.leads_with(witness, leadership)
+        self.witnesses.confirm(&[witness], leadership)
     }
 
     fn propose(&self, entry: Bytes) -> BoxFuture<'_, Result<Applied, LogError>> {

@@ -163,11 +163,13 @@ impl Connection {
 
     fn encode_append(
         header: proto::Header,
+        statuses: &Statuses,
         request: &AppendEntriesRequest<TypeConfig>,
     ) -> proto::AppendRequest {
         // openraft lets a stream of an old term read what this node has committed in a newer one. Who
         // follows in the old one would apply entries that have been overwritten.
         let committed = request.leader_commit.filter(|id| id.leader_id <= request.vote.leader_id);
+        statuses.tell_committed(committed.map_or(0, |id| id.index));
         proto::AppendRequest {
             header: Some(header),
             vote: Some(encode_vote(&request.vote)),
@@ -186,7 +188,7 @@ impl RaftNetworkV2<TypeConfig> for Connection {
         request: AppendEntriesRequest<TypeConfig>,
         option: RPCOption,
     ) -> Result<AppendEntriesResponse<TypeConfig>, RPCError<TypeConfig>> {
-        let message = Self::encode_append(self.header, &request);
+        let message = Self::encode_append(self.header, &self.statuses, &request);
         if let Some(until) = self.statuses.heartbeats.rest(self.header.target, Instant::now()) {
             tokio::time::sleep_until(until).await;
         }

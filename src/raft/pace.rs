@@ -90,6 +90,25 @@ impl Pace {
         self.hurried.notify_waiters();
     }
 
+    /// Those that make a quorum with the leader soonest, and how long the last of them takes. `None` where the
+    /// leader needs nobody, or too few have ever answered.
+    pub(super) fn quickest(&self) -> Option<(Vec<u64>, Duration)> {
+        let followers = self.lock();
+        let known = followers.voters.iter().filter_map(|(node, one)| Some(((*one)?.takes, *node)));
+        let mut known: Vec<_> = known.collect();
+        known.sort_unstable();
+        let quickest = known.get(..followers.needed)?;
+        let (takes, _) = quickest.last()?;
+        Some((quickest.iter().map(|(_, node)| *node).collect(), *takes))
+    }
+
+    /// It has not answered for so long: it is the slowest, until its answers tell otherwise.
+    pub(super) fn note_silence(&self, node: u64, waited: Duration) {
+        if let Some(Some(known)) = self.lock().voters.get_mut(&node) {
+            known.takes = known.takes.max(waited);
+        }
+    }
+
     pub(super) fn note_answer(&self, node: u64, asked: Instant, took: Duration) {
         if let Some(known) = self.lock().voters.get_mut(&node) {
             let takes = known.map_or(took, |known| (known.takes * 7 + took) / 8);

@@ -1,6 +1,7 @@
 //! The other nodes: how to reach them, and what they last said of themselves.
 
 use std::collections::BTreeMap;
+use std::sync::atomic::{AtomicU64, Ordering::SeqCst};
 use std::sync::{Mutex, PoisonError};
 use std::time::Duration;
 
@@ -79,6 +80,7 @@ pub(super) struct Heard {
 pub(super) struct Statuses {
     heard: Mutex<BTreeMap<u64, Heard>>,
     contact: Mutex<Instant>,
+    told_committed: AtomicU64,
     pub(super) heartbeats: Pace,
     pub(super) entries: Pace,
 }
@@ -88,6 +90,7 @@ impl Default for Statuses {
         Self {
             heard: Mutex::default(),
             contact: Mutex::new(Instant::now()),
+            told_committed: AtomicU64::new(0),
             heartbeats: Pace::of_heartbeats(),
             entries: Pace::of_entries(),
         }
@@ -95,6 +98,16 @@ impl Default for Statuses {
 }
 
 impl Statuses {
+    /// Before another node is told that the log is committed up to this index.
+    pub(super) fn tell_committed(&self, index: u64) {
+        self.told_committed.fetch_max(index, SeqCst);
+    }
+
+    /// No other node has applied more on this one's word, but for a snapshot of what was applied here.
+    pub(super) fn told_committed(&self) -> u64 {
+        self.told_committed.load(SeqCst)
+    }
+
     /// Another member has answered, or asked something.
     pub(super) fn note_contact(&self) {
         *self.contact.lock().unwrap_or_else(PoisonError::into_inner) = Instant::now();

@@ -11,17 +11,19 @@ use tokio::sync::oneshot;
 use tokio::time::{Instant, timeout};
 
 use super::callers::Callers;
+use super::inquiry::Inquiry;
 use super::types::leadership;
 use super::{LEASE_RETRY, Raft};
 use crate::log::LogError;
 use crate::record::Leadership;
 
 /// What a quorum confirmed after it was asked. This node has then applied whatever was committed
-/// before.
+/// under earlier ones.
 type Confirmed = Result<Leadership, LogError>;
 
 pub(super) struct ReadIndex {
     raft: Raft,
+    inquiry: Inquiry,
     runtime: Handle,
     /// How long a leader that a quorum does not answer is believed to be one yet.
     patience: Duration,
@@ -46,9 +48,15 @@ enum Stage {
 }
 
 impl ReadIndex {
-    pub(super) fn new(raft: Raft, runtime: Handle, patience: Duration) -> Arc<Self> {
+    pub(super) fn new(
+        raft: Raft,
+        inquiry: Inquiry,
+        runtime: Handle,
+        patience: Duration,
+    ) -> Arc<Self> {
         Arc::new(Self {
             raft,
+            inquiry,
             runtime,
             patience,
             callers: Callers::default(),
@@ -92,6 +100,9 @@ impl ReadIndex {
     }
 
     async fn confirm(&self) -> Confirmed {
+        if let Some(own) = self.inquiry.confirm().await {
+            return Ok(own);
+        }
         let deadline = Instant::now() + self.patience;
         loop {
             match self.raft.ensure_linearizable(ReadPolicy::ReadIndex).await {
@@ -107,6 +118,13 @@ impl ReadIndex {
                 }
             }
         }
+    }
+
+    /// Without raft's round to fall back on.
+    #[cfg(test)]
+    pub(super) async fn inquire(self: &Arc<Self>) -> Option<Leadership> {
+        let asker = self.clone();
+        self.runtime.spawn(async move { asker.inquiry.confirm().await }).await.unwrap()
     }
 
     fn lock(&self) -> MutexGuard<'_, Asked> {

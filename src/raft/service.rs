@@ -27,9 +27,11 @@ use super::types::{
     LogId, Malformed, SnapshotMeta, TypeConfig, Vote, decode_entry, decode_log_id_option,
     decode_vote, encode_log_id, encode_vote,
 };
+use super::witness::Given;
 use crate::proto::cluster as proto;
 use crate::proto::cluster::append_response::Result as AppendResult;
 use crate::proto::cluster::raft_server;
+use crate::record::Leadership;
 use crate::telemetry::{Summary, Timed};
 
 /// Whose certificate a connection showed. Whoever serves [`RaftService`] puts it into the
@@ -47,6 +49,7 @@ pub struct RaftService {
     pub(super) raft: Raft,
     pub(super) state: Arc<dyn StateStore>,
     pub(super) candidacy: Arc<Candidacy>,
+    pub(super) given: Arc<Given>,
     pub(super) statuses: Arc<Statuses>,
     pub(super) status: StatusSource,
     /// How often a leader is heard.
@@ -157,6 +160,23 @@ impl raft_server::Raft for RaftService {
         });
         let refused = refused.filter_map(|refused| async move { refused });
         Ok(Response::new(Box::pin(answers.chain(refused))))
+    }
+
+    type InquireStream = Pin<Box<dyn Stream<Item = Result<proto::InquireResponse, Status>> + Send>>;
+
+    async fn inquire(
+        &self,
+        request: Request<Streaming<proto::InquireRequest>>,
+    ) -> Result<Response<Self::InquireStream>, Status> {
+        let (admitted, given) = (self.admit(&request)?, self.given.clone());
+        Ok(Response::new(Box::pin(request.into_inner().map(move |question| {
+            let proto::InquireRequest { header, term, number } = question?;
+            admitted.check(header.as_ref(), admitted.peer)?;
+            if !given.follows(Leadership { term, node: admitted.peer }) {
+                return Err(Status::failed_precondition("this node has voted for another"));
+            }
+            Ok(proto::InquireResponse { number })
+        }))))
     }
 
     async fn vote(

@@ -292,3 +292,8 @@ fn timers_multiply_and_are_valid() {
 }
 
 const DEADLINE: Duration = Duration::from_secs(20);
+
+/// What an inquiry alone confirms.
+pub(crate) async fn inquire(log: &RaftLog) -> Option<Leadership> {
+    log.read_index.inquire().await
+}

@@ -329,11 +329,17 @@ impl World {
         (node.log.clone(), node.info.cluster_address.clone())
     }
 
-    pub(super) async fn restart(&mut self, name: &'static str) {
-        let node = self.nodes.remove(name).unwrap();
+    /// Once this returns the node answers nothing, on no connection.
+    pub(super) async fn stop(&mut self, name: &str) -> Node {
+        let mut node = self.nodes.remove(name).unwrap();
         node.raft.shutdown().await;
         node.stop.send_replace(true);
-        node.server.await.unwrap();
+        (&mut node.server).await.unwrap();
+        node
+    }
+
+    pub(super) async fn restart(&mut self, name: &'static str) {
+        let node = self.stop(name).await;
         let (log, address) = (node.log, node.info.cluster_address);
         // Whoever holds the state holds the folder.
         drop((node.raft, node.state));

@@ -1,10 +1,13 @@
-//! When a request that another node has sent on shows the leader that it leads.
+//! When other nodes show the leader that it leads: by a request that they send on, or as they are asked.
 
 use futures_util::future::poll_immediate;
 
 use super::harness::*;
 use crate::log::ReplicatedLog as _;
-use crate::raft::{Options, Profile, Timing};
+use crate::proto::cluster as proto;
+use crate::proto::cluster::raft_client::RaftClient;
+use crate::raft::tests::inquire;
+use crate::raft::{Lane, Options, Profile, Timing};
 use crate::record::Leadership;
 
 /// `a` leads, and with timers so long that it goes on.
@@ -46,7 +49,7 @@ async fn of_four_two_are_too_few() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 1)]
-async fn no_witness_counts_while_an_entry_is_under_way() {
+async fn an_entry_that_is_not_committed_is_in_the_way_of_no_witness() {
     let (world, now) = led(&["a", "b", "c"]).await;
     let raft = &world.node("a").raft;
     let before = raft.progress().last_log;
@@ -60,7 +63,8 @@ async fn no_witness_counts_while_an_entry_is_under_way() {
         }
     };
     within(appended, "it is in the log").await;
-    assert!(!confirms(&world, "b", now));
+    within(raft.begin_unconfirmed(), "a point").await.unwrap();
+    assert!(confirms(&world, "b", now));
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 1)]
@@ -73,5 +77,56 @@ async fn nobody_is_a_witness_for_a_leader_that_has_not_heard_of_the_next() {
     world.put_through(|name| name != first, 1, b"two").await;
     for (name, node) in world.nodes.iter().filter(|(name, _)| **name != first) {
         assert_eq!(node.raft.witness(then), None, "{name}");
+    }
+}
+
+/// One may fail at any time, where a follower is slow.
+async fn an_inquiry_succeeds(world: &World) -> Leadership {
+    let asked = async {
+        loop {
+            if let Some(own) = inquire(&world.node("a").raft).await {
+                return own;
+            }
+        }
+    };
+    within(asked, "an inquiry succeeds").await
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 1)]
+async fn inquiries_go_on_with_whichever_followers_make_a_quorum_and_not_with_fewer() {
+    let (mut world, now) = led(&["a", "b", "c", "d", "e"]).await;
+    for gone in ["b", "c"] {
+        assert_eq!(an_inquiry_succeeds(&world).await, now);
+        world.stop(gone).await;
+    }
+    assert_eq!(an_inquiry_succeeds(&world).await, now);
+    // What it has answered before counts no more.
+    world.stop("d").await;
+    for _ in 0..8 {
+        assert_eq!(inquire(&world.node("a").raft).await, None);
+    }
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 1)]
+async fn a_follower_answers_the_inquiries_of_its_leader_alone() {
+    use tonic::Code::{FailedPrecondition, PermissionDenied};
+    let (world, now) = led(&["a", "b", "c"]).await;
+    world.holds("b", 1, b"after all changes").await;
+    let target = world.id("b");
+    for (from, sender, term, expected) in [
+        ("a", "a", now.term, Ok(5)),
+        ("a", "a", now.term + 1, Err(FailedPrecondition)),
+        ("c", "c", now.term, Err(FailedPrecondition)),
+        ("c", "a", now.term, Err(PermissionDenied)),
+    ] {
+        let peers = world.node(from).cluster.peers();
+        let mut client = RaftClient::new(peers.channel(target, &world.node("b").info, Lane::Read));
+        let header = Some(proto::Header { version: 1, sender: world.id(sender), target });
+        let questions =
+            futures_util::stream::iter([proto::InquireRequest { header, term, number: 5 }]);
+        let answer = async { client.inquire(questions).await?.into_inner().message().await };
+        let answer = within(answer, "an answer").await;
+        let answer = answer.map(|answer| answer.unwrap().number).map_err(|status| status.code());
+        assert_eq!(answer, expected, "{from} {sender} {term}");
     }
 }

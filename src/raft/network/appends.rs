@@ -180,7 +180,7 @@ impl Appends {
         }
         self.is_busy = message.entries.len() > 1;
         self.measured.entries.increment(message.entries.len() as u64);
-        let encoded = Connection::encode_append(self.header, message);
+        let encoded = Connection::encode_append(self.header, &self.statuses, message);
         self.under_way.push_back(Range {
             previous: message.prev_log_id,
             last: message.entries.last().map(|entry| entry.log_id).or(message.prev_log_id),

@@ -65,6 +65,15 @@ impl Raft for Echo {
         Ok(Response::new(Box::pin(answers)))
     }
 
+    type InquireStream = futures_util::stream::Empty<Result<proto::InquireResponse, Status>>;
+
+    async fn inquire(
+        &self,
+        _: Request<Streaming<proto::InquireRequest>>,
+    ) -> Result<Response<Self::InquireStream>, Status> {
+        Err(Status::unimplemented("inquire"))
+    }
+
     async fn vote(
         &self,
         request: Request<proto::VoteRequest>,

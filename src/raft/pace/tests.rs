@@ -13,6 +13,18 @@ fn answered(takes: &[u64], now: Instant) -> Pace {
 }
 
 #[test]
+fn the_quickest_are_as_many_as_a_quorum_needs_and_none_that_fell_silent() {
+    let quickest = |pace: &Pace| pace.quickest().map(|(nodes, takes)| (nodes, takes.as_micros()));
+    let pace = answered(&[4, 1, 3, 2], Instant::now());
+    assert_eq!(quickest(&pace), Some((vec![1, 3], 2)));
+    pace.note_silence(1, Duration::from_millis(10));
+    assert_eq!(quickest(&pace), Some((vec![3, 2], 3)));
+    pace.set_voters(0..2);
+    assert_eq!(quickest(&pace), None);
+    assert_eq!(quickest(&answered(&[], Instant::now())), None);
+}
+
+#[test]
 fn the_quickest_that_make_a_quorum_never_rest() {
     let now = Instant::now();
     for (takes, resting) in [

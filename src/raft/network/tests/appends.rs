@@ -60,8 +60,10 @@ fn what_was_committed_in_a_later_term_is_not_told_in_an_earlier_one() {
         let leader_commit = Some(LogId::new(LeaderId { term, node_id: 7 }, 9));
         let vote = Vote::new_committed(2, 7);
         let message = AppendEntriesRequest { vote, leader_commit, ..message((0, 1)) };
-        let sent = Connection::encode_append(proto::Header::default(), &message);
+        let statuses = Statuses::default();
+        let sent = Connection::encode_append(proto::Header::default(), &statuses, &message);
         assert_eq!(sent.committed.is_some(), is_told, "{term}");
+        assert_eq!(statuses.told_committed(), if is_told { 9 } else { 0 });
     }
 }
 
