@@ -143,7 +143,9 @@ impl Batch {
     }
 
     fn decode(version: u32, encoded: Bytes) -> Result<Self, DecodeError> {
-        let batch = proto::Batch::decode(encoded).map_err(|_| DecodeError::Malformed("batch"))?;
+        let mut batch =
+            proto::Batch { reads: Vec::with_capacity(USUAL_READS), ..Default::default() };
+        batch.merge(encoded).map_err(|_| DecodeError::Malformed("batch"))?;
         let reads = batch.reads.iter().map(|read| Ok((key(&read.key)?, Revision(read.revision))));
         let directories = batch
             .directories
@@ -263,6 +265,9 @@ fn directory(bytes: &Bytes) -> Result<StoredDirectory, DecodeError> {
 fn system(number: u32) -> Result<SystemKey, DecodeError> {
     SystemKey::from_number(number).ok_or(DecodeError::Malformed("system key"))
 }
+
+/// Most entries have no more: each time that a list grows it is copied, and the old one wiped.
+const USUAL_READS: usize = 16;
 
 /// Of [`proto::Entry`]: the newest, which a restore has that founds a cluster; that of others; and
 /// the one that all entries had before there were restores.

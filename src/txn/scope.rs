@@ -147,7 +147,8 @@ impl<'t> Scope<'t> {
     /// # Errors
     /// Where the path leaves the mount or ends in a slash, or the value cannot be serialized.
     pub fn put<T: Serialize>(&mut self, path: &str, value: &T) -> Result<(), Error> {
-        let bytes = serde_json::to_vec(value).map_err(Error::internal)?;
+        let mut bytes = Vec::with_capacity(USUAL_BYTES);
+        serde_json::to_writer(&mut bytes, value).map_err(Error::internal)?;
         self.put_bytes(path, Secret::new(bytes))
     }
 
@@ -371,6 +372,9 @@ pub fn place_of(home: &str) -> String {
 pub fn is_default<T: Default + PartialEq>(value: &T) -> bool {
     *value == T::default()
 }
+
+/// Most records fit: each time that a buffer grows it is copied, and the old one wiped.
+const USUAL_BYTES: usize = 512;
 
 /// The root namespace, where others have a UUID.
 const ROOT: &str = "root";
