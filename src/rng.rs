@@ -1,6 +1,6 @@
 //! The only source of randomness.
 
-use std::sync::{Mutex, PoisonError};
+use std::sync::{Arc, Mutex, PoisonError};
 
 /// Fills buffers with bytes that nobody can predict. Tests use a seeded one.
 pub trait Rng: Send + Sync {
@@ -62,6 +62,33 @@ impl Rng for DrawnAhead<'_> {
         }
     }
 }
+
+/// Asks its source for a kilobyte at a time, as each question is a system call. For names alone, never for keys or
+/// nonces: what is drawn lies in memory until its turn, and a copy of the machine would draw it again.
+pub struct InBulk {
+    source: Arc<dyn Rng>,
+    left: Mutex<Vec<u8>>,
+}
+
+impl InBulk {
+    pub fn new(source: Arc<dyn Rng>) -> Self {
+        Self { source, left: Mutex::default() }
+    }
+}
+
+impl Rng for InBulk {
+    fn fill(&self, buffer: &mut [u8]) {
+        let mut left = self.left.lock().unwrap_or_else(PoisonError::into_inner);
+        if left.len() < buffer.len() {
+            left.resize(BULK_BYTES.max(buffer.len()), 0);
+            self.source.fill(&mut left);
+        }
+        let rest = left.len() - buffer.len();
+        buffer.copy_from_slice(left.drain(rest..).as_slice());
+    }
+}
+
+const BULK_BYTES: usize = 1024;
 
 /// The operating system's generator.
 pub struct SystemRng;

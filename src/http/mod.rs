@@ -48,6 +48,12 @@ use crate::request::{Error, Reply, Request};
 
 /// What stands behind a listener: the pipeline, or what forwards to the node that has it.
 pub trait Handler: Send + Sync {
+    /// Whether requests are only sent on. So little is done for each then that they gain nothing by taking
+    /// their steps together ([`crate::stage`]).
+    fn only_forwards(&self) -> bool {
+        false
+    }
+
     /// How the body of a request for `path` (no `/v1/`, no leading slash) is to be read.
     fn body_rule(&self, path: &str) -> BodyRule;
 

@@ -30,7 +30,7 @@ use super::status::Refusal;
 use super::timeouts::InFlight;
 use super::{Answer, BodyRule, Download, Handler, ListenerSettings, MetricsAccess, Tls};
 use crate::request::{self, Error, Operation};
-use crate::rng::Rng;
+use crate::rng::{InBulk, Rng};
 use crate::stage::Stages;
 
 /// What all connections of a listener share.
@@ -38,7 +38,7 @@ pub(super) struct Service {
     pub(super) settings: ListenerSettings,
     pub(super) tls: Option<Arc<Tls>>,
     pub(super) handler: Arc<dyn Handler>,
-    pub(super) rng: Arc<dyn Rng>,
+    pub(super) request_ids: InBulk,
     pub(super) requests: Arc<Semaphore>,
     pub(super) budget: Budget,
     pub(super) stages: Stages,
@@ -86,7 +86,7 @@ impl Service {
         };
         let (parts, body) = request.into_parts();
         let begun = Instant::now();
-        let _entered = self.stages.enter();
+        let _entered = (!self.handler.only_forwards()).then(|| self.stages.enter());
         self.stages.next().await;
         let echoed = parts.headers.get(&NAMESPACE).cloned();
         let verdict = self.settings.cors.judge(&parts);
@@ -200,7 +200,7 @@ impl Service {
         rule: BodyRule,
         body: Incoming,
     ) -> Result<(request::Request, Option<Upload>, Share), Refusal> {
-        let id = self.rng.uuid();
+        let id = <dyn Rng>::uuid(&self.request_ids);
         if head.body() == BodyKind::Ignored {
             return Ok((head.into_request(id), None, None));
         }

@@ -9,11 +9,11 @@ use futures_util::future::join_all;
 
 use super::consensus::Role;
 use super::control::Control;
+use super::entrance::Entrance;
 use super::log::log;
 use super::metrics::{register_listener, watch_leadership};
 use super::notify::{Life, Notify, tell};
 use super::reads::forget_reads;
-use super::service::Entrance;
 use super::signals::{Signals, Told};
 use super::{
     CertificateWatch, JoinTarget, Node, Pod, Tasks, count_usage, join_with_file, register,

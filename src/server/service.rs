@@ -3,8 +3,6 @@
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
-use bytes::Bytes;
-use futures_util::future::BoxFuture;
 use metrics::counter;
 use tokio::sync::{Semaphore, SemaphorePermit};
 use tokio::time::{Instant, timeout, timeout_at};
@@ -17,22 +15,17 @@ use super::patience::Patience;
 use super::reads::index_header;
 use super::removal::REMOVED;
 use super::sent_on::{PROXY_NOTICES, SentOn};
-use super::uploads::{SNAPSHOT, SNAPSHOT_FORCE, SNAPSHOT_LOAD, restores, with_body};
+use super::uploads::SNAPSHOT;
 use crate::backup;
-use crate::cluster::{
-    Admission, Admits, Application, BodyChunks, ForwardError, ForwardHandler, Forwarded,
-    JoinRefusal, Outcome, Renewed, Shown, Wanted,
-};
+use crate::cluster::{ForwardError, Forwarded, Outcome, Wanted};
 use crate::framework::Needs;
-use crate::http::{Answer, BodyRule, Download, Handler, Upload};
+use crate::http::{Answer, Download};
 use crate::namespace;
 use crate::pipeline::Pipeline;
-use crate::raft::NodeInfo;
 use crate::record::RequestId;
 use crate::request::{Error, Operation, Reply, Request};
 use crate::rng::Rng;
 use crate::router::Target;
-use crate::secret::Secret;
 use crate::telemetry::trace::{Span, Step};
 use crate::telemetry::{Summary, milliseconds};
 
@@ -378,7 +371,7 @@ impl Service {
     }
 
     /// What another node has forwarded.
-    async fn take(&self, mut forwarded: Forwarded) -> Outcome {
+    pub(super) async fn take(&self, mut forwarded: Forwarded) -> Outcome {
         if self.is_open().is_err() || !self.leads_soon().await {
             return Outcome::NotActive;
         }
@@ -431,118 +424,6 @@ fn given_up(doubt: Doubt, error: Error) -> Error {
     }
 }
 
-/// What listeners and other nodes talk to: they are bound before the node is there, because the
-/// node tells others where it listens.
-#[derive(Clone, Default)]
-pub struct Entrance(Arc<OnceLock<Arc<Service>>>);
-
-impl Entrance {
-    /// From now on requests are served. Only the first call counts.
-    pub fn open(&self, service: Arc<Service>) {
-        // A second service would be a second node behind the same port.
-        drop(self.0.set(service));
-    }
-}
-
-impl Handler for Entrance {
-    fn body_rule(&self, path: &str) -> BodyRule {
-        // No deadline: it takes as long as there is state to send or to take.
-        let all = [SNAPSHOT, SNAPSHOT_FORCE, SNAPSHOT_LOAD];
-        let is_snapshot = all.iter().any(|route| is_at(path, route));
-        if is_snapshot {
-            BodyRule::Streamed
-        } else if CANCELLED.iter().any(|route| is_at(path, route)) {
-            BodyRule::ParametersOfDelete
-        } else {
-            BodyRule::Parameters
-        }
-    }
-
-    fn handle(&self, request: Request, upload: Option<Upload>) -> BoxFuture<'static, Answer> {
-        let service = self.0.get().cloned();
-        Box::pin(async move {
-            match (service, upload) {
-                (Some(service), Some(upload)) if restores(&request) => {
-                    Box::pin(service.restore(request, upload)).await
-                }
-                (Some(service), None) => service.answer(request).await,
-                (Some(service), Some(upload)) => match with_body(request, upload).await {
-                    Ok(request) => service.answer(request).await,
-                    Err(error) => Err(error).into(),
-                },
-                (None, _) => Err(Error::Unavailable("the node is starting".into())).into(),
-            }
-        })
-    }
-
-    fn metrics(&self, request: Request) -> BoxFuture<'static, Answer> {
-        let service = self.0.get().cloned();
-        Box::pin(async move {
-            match service {
-                Some(service) => service.open_metrics(request).await,
-                None => Err(Error::Unavailable("the node is starting".into())).into(),
-            }
-        })
-    }
-}
-
-impl ForwardHandler for Entrance {
-    fn handle(&self, forwarded: Forwarded) -> BoxFuture<'static, Outcome> {
-        let service = self.0.get().cloned();
-        Box::pin(async move {
-            match service {
-                Some(service) => service.take(forwarded).await,
-                None => Outcome::NotActive,
-            }
-        })
-    }
-
-    fn upload(&self, forwarded: Forwarded, body: BodyChunks) -> BoxFuture<'static, Outcome> {
-        let service = self.0.get().cloned();
-        Box::pin(async move {
-            match service {
-                Some(service) => service.take_upload(forwarded, body).await,
-                None => Outcome::NotActive,
-            }
-        })
-    }
-}
-
-impl Admits for Entrance {
-    fn join(
-        &self,
-        application: Application,
-        token: Secret<String>,
-    ) -> BoxFuture<'static, Result<Admission, JoinRefusal>> {
-        let service = self.0.get().cloned();
-        Box::pin(async move {
-            let service = service.ok_or(JoinRefusal::NotActive)?;
-            service.admit(application, token).await
-        })
-    }
-
-    fn renew(&self, node: u64, request: Bytes) -> BoxFuture<'static, Result<Renewed, JoinRefusal>> {
-        let service = self.0.get().cloned();
-        Box::pin(async move {
-            let service = service.ok_or(JoinRefusal::NotActive)?;
-            service.renew(node, request).await
-        })
-    }
-
-    fn moved(
-        &self,
-        node: u64,
-        info: NodeInfo,
-        shown: Shown,
-    ) -> BoxFuture<'static, Result<(), JoinRefusal>> {
-        let service = self.0.get().cloned();
-        Box::pin(async move {
-            let service = service.ok_or(JoinRefusal::NotActive)?;
-            service.note_move(node, info, shown).await
-        })
-    }
-}
-
 /// As routes do, with a slash at its end or none.
 pub(super) fn is_at(path: &str, route: &str) -> bool {
     path.strip_suffix('/').unwrap_or(path) == route
@@ -557,20 +438,6 @@ static FORWARD: Summary = Summary::new("ha.rpc.client.forward");
 
 /// What is sent as it is logged, once the request is allowed.
 const MONITOR: &str = "sys/monitor";
-
-/// What is cancelled with a nonce, which Vault's clients send in the body.
-const CANCELLED: &[&str] = &[
-    "sys/generate-root/attempt",
-    "sys/generate-root-token/attempt",
-    "sys/rekey/init",
-    "sys/rekey/verify",
-    "sys/rekey-recovery-key/init",
-    "sys/rekey-recovery-key/verify",
-    "sys/rotate/recovery/init",
-    "sys/rotate/recovery/verify",
-    "sys/rotate/root/init",
-    "sys/rotate/root/verify",
-];
 
 /// Of a request on the active node: as long as one may run there.
 pub(super) const FORWARD_MAX: Duration = Duration::from_secs(90);

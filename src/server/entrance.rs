@@ -1,0 +1,150 @@
+//! The way to a node's [`Service`], for clients and for other nodes.
+
+use std::sync::{Arc, OnceLock};
+
+use bytes::Bytes;
+use futures_util::future::BoxFuture;
+
+use super::consensus::Role;
+use super::service::{Service, is_at};
+use super::uploads::{SNAPSHOT, SNAPSHOT_FORCE, SNAPSHOT_LOAD, restores, with_body};
+use crate::cluster::{
+    Admission, Admits, Application, BodyChunks, ForwardHandler, Forwarded, JoinRefusal, Outcome,
+    Renewed, Shown,
+};
+use crate::http::{Answer, BodyRule, Handler, Upload};
+use crate::raft::NodeInfo;
+use crate::request::{Error, Request};
+use crate::secret::Secret;
+
+/// What listeners and other nodes talk to: they are bound before the node is there, because the
+/// node tells others where it listens.
+#[derive(Clone, Default)]
+pub struct Entrance(Arc<OnceLock<Arc<Service>>>);
+
+impl Entrance {
+    /// From now on requests are served. Only the first call counts.
+    pub fn open(&self, service: Arc<Service>) {
+        // A second service would be a second node behind the same port.
+        drop(self.0.set(service));
+    }
+}
+
+impl Handler for Entrance {
+    fn only_forwards(&self) -> bool {
+        self.0.get().is_some_and(|service| {
+            service.reader.get().is_none() && service.control.consensus.role() != Role::Active
+        })
+    }
+
+    fn body_rule(&self, path: &str) -> BodyRule {
+        // No deadline: it takes as long as there is state to send or to take.
+        let all = [SNAPSHOT, SNAPSHOT_FORCE, SNAPSHOT_LOAD];
+        let is_snapshot = all.iter().any(|route| is_at(path, route));
+        if is_snapshot {
+            BodyRule::Streamed
+        } else if CANCELLED.iter().any(|route| is_at(path, route)) {
+            BodyRule::ParametersOfDelete
+        } else {
+            BodyRule::Parameters
+        }
+    }
+
+    fn handle(&self, request: Request, upload: Option<Upload>) -> BoxFuture<'static, Answer> {
+        let service = self.0.get().cloned();
+        Box::pin(async move {
+            match (service, upload) {
+                (Some(service), Some(upload)) if restores(&request) => {
+                    Box::pin(service.restore(request, upload)).await
+                }
+                (Some(service), None) => service.answer(request).await,
+                (Some(service), Some(upload)) => match with_body(request, upload).await {
+                    Ok(request) => service.answer(request).await,
+                    Err(error) => Err(error).into(),
+                },
+                (None, _) => Err(Error::Unavailable("the node is starting".into())).into(),
+            }
+        })
+    }
+
+    fn metrics(&self, request: Request) -> BoxFuture<'static, Answer> {
+        let service = self.0.get().cloned();
+        Box::pin(async move {
+            match service {
+                Some(service) => service.open_metrics(request).await,
+                None => Err(Error::Unavailable("the node is starting".into())).into(),
+            }
+        })
+    }
+}
+
+impl ForwardHandler for Entrance {
+    fn handle(&self, forwarded: Forwarded) -> BoxFuture<'static, Outcome> {
+        let service = self.0.get().cloned();
+        Box::pin(async move {
+            match service {
+                Some(service) => service.take(forwarded).await,
+                None => Outcome::NotActive,
+            }
+        })
+    }
+
+    fn upload(&self, forwarded: Forwarded, body: BodyChunks) -> BoxFuture<'static, Outcome> {
+        let service = self.0.get().cloned();
+        Box::pin(async move {
+            match service {
+                Some(service) => service.take_upload(forwarded, body).await,
+                None => Outcome::NotActive,
+            }
+        })
+    }
+}
+
+impl Admits for Entrance {
+    fn join(
+        &self,
+        application: Application,
+        token: Secret<String>,
+    ) -> BoxFuture<'static, Result<Admission, JoinRefusal>> {
+        let service = self.0.get().cloned();
+        Box::pin(async move {
+            let service = service.ok_or(JoinRefusal::NotActive)?;
+            service.admit(application, token).await
+        })
+    }
+
+    fn renew(&self, node: u64, request: Bytes) -> BoxFuture<'static, Result<Renewed, JoinRefusal>> {
+        let service = self.0.get().cloned();
+        Box::pin(async move {
+            let service = service.ok_or(JoinRefusal::NotActive)?;
+            service.renew(node, request).await
+        })
+    }
+
+    fn moved(
+        &self,
+        node: u64,
+        info: NodeInfo,
+        shown: Shown,
+    ) -> BoxFuture<'static, Result<(), JoinRefusal>> {
+        let service = self.0.get().cloned();
+        Box::pin(async move {
+            let service = service.ok_or(JoinRefusal::NotActive)?;
+            service.note_move(node, info, shown).await
+        })
+    }
+}
+
+/// What is cancelled with a nonce, which Vault's clients send in the body.
+const CANCELLED: &[&str] = &[
+    "sys/generate-root/attempt",
+    "sys/generate-root-token/attempt",
+    "sys/rekey/init",
+    "sys/rekey/verify",
+    "sys/rekey-recovery-key/init",
+    "sys/rekey-recovery-key/verify",
+    "sys/rotate/recovery/init",
+    "sys/rotate/recovery/verify",
+    "sys/rotate/root/init",
+    "sys/rotate/root/verify",
+];
