@@ -14,7 +14,7 @@ use crate::txn::Txn;
 pub(super) enum Confirmation {
     /// Not yet: its entry will show it, or a quorum that is asked at its end.
     Outstanding,
-    /// This node has sent it on, and may be a witness: see [`crate::log::ReplicatedLog::is_confirmed_by`].
+    /// The id of who has sent it on, and may be a witness: see [`crate::log::ReplicatedLog::is_confirmed_by`].
     Offered(u64),
     /// As of when the request came, which may be long ago.
     Witness,

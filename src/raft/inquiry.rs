@@ -39,7 +39,8 @@ struct Calls {
     open: BTreeMap<u64, Call>,
 }
 
-/// To one follower; it ends with this.
+/// To one follower; it ends with this. Once its leadership is over it stays open, and carries nothing, until
+/// the next one asks.
 struct Call {
     /// That it asks about.
     term: u64,

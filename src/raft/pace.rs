@@ -1,8 +1,10 @@
 //! Which followers are asked at once. Each round of reads wants a heartbeat from all, and each group of
 //! writes their flush, and needs it from a quorum: while these follow each other closely, the quickest that make
-//! one answer each, and the others rest in between and answer for several at a time.
+//! one answer each, and the others rest in between and answer for several at a time. An inquiry, which most reads
+//! take instead, goes to those quickest alone.
 //!
-//! **Invariant:** this delays messages, as any network may. What counts as a quorum stays raft's to say.
+//! **Invariant:** this delays messages, as any network may. What counts as a quorum is decided elsewhere: by raft,
+//! or by `witness`.
 
 use std::collections::BTreeMap;
 use std::sync::{Mutex, MutexGuard, PoisonError};

@@ -25,7 +25,7 @@ pub trait Peers: Send + Sync + 'static {
 pub enum Lane {
     /// Log entries.
     Append,
-    /// Heartbeats, votes and transfers.
+    /// Heartbeats, inquiries, votes and transfers.
     Control,
     Snapshot,
     /// How far the log is, for reads on other nodes.

@@ -27,7 +27,7 @@ impl RaftLog {
     }
 }
 
-/// What a leader makes of them.
+/// Whether a leader may take the word of other voters that it leads still.
 pub(super) struct Witnesses {
     pub(super) id: u64,
     pub(super) given: Arc<Given>,
