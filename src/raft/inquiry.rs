@@ -9,8 +9,8 @@ use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
-use futures_util::stream;
-use tokio::sync::watch;
+use futures_util::{StreamExt as _, stream};
+use tokio::sync::{oneshot, watch};
 use tokio::time::{Instant, timeout_at};
 use tonic::Status;
 use tonic::transport::Channel;
@@ -39,8 +39,7 @@ struct Calls {
     open: BTreeMap<u64, Call>,
 }
 
-/// To one follower; it ends with this. Once its leadership is over it stays open, and carries nothing, until
-/// the next one asks.
+/// To one follower; it ends with this, or with its leadership.
 struct Call {
     /// That it asks about.
     term: u64,
@@ -92,7 +91,10 @@ impl Inquiry {
                     self.peers.channel(*follower, members.get_node(follower)?, Lane::Control);
                 let sender = self.witnesses.id;
                 let header = proto::Header { version: VERSION, sender, target: *follower };
-                open.insert(*follower, Call::open(channel, header, term));
+                open.insert(
+                    *follower,
+                    Call::open(channel, header, term, self.witnesses.ended(term)),
+                );
             }
             let call = open.get(follower)?;
             call.asked.send_replace(*number);
@@ -103,14 +105,23 @@ impl Inquiry {
 }
 
 impl Call {
-    fn open(channel: Channel, header: proto::Header, term: u64) -> Self {
+    fn open(
+        channel: Channel,
+        header: proto::Header,
+        term: u64,
+        ended: impl Future<Output = ()> + Send + 'static,
+    ) -> Self {
         let ((asked, numbers), (heard, answered)) = (watch::channel(0), watch::channel(0));
         let questions = stream::unfold(numbers, move |mut numbers| async move {
             numbers.changed().await.ok()?;
             let number = *numbers.borrow_and_update();
             Some((proto::InquireRequest { header: Some(header), term, number }, numbers))
         });
+        // HTTP/2 keeps a call for as long as either half of it goes on.
+        let (listening, unheard) = oneshot::channel::<()>();
+        let questions = questions.take_until(unheard);
         tokio::runtime::Handle::current().spawn(async move {
+            let _listening = listening;
             let listens = async {
                 let mut answers = RaftClient::new(channel).inquire(questions).await?.into_inner();
                 while let Some(answer) = answers.message().await? {
@@ -122,6 +133,7 @@ impl Call {
             tokio::select! {
                 _ = listens => {}
                 () = heard.closed() => {}
+                () = ended => {}
             }
         });
         Self { term, opened: Instant::now(), asked, answered }
@@ -137,3 +149,6 @@ const PATIENCE: Duration = Duration::from_millis(10);
 
 /// An older program refuses each call.
 const CALL_AGAIN_AFTER: Duration = Duration::from_secs(1);
+
+#[cfg(test)]
+mod tests;

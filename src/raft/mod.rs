@@ -26,6 +26,7 @@ mod snapshot;
 mod state;
 mod state_machine;
 mod succession;
+mod tap;
 mod types;
 mod watches;
 mod witness;
@@ -70,7 +71,8 @@ use peers::Statuses;
 use proposals::Proposals;
 use read_index::ReadIndex;
 use state_machine::StateMachine;
-use witness::{Given, TappedLog, Witnesses};
+use tap::{Tap, TappedLog};
+use witness::Witnesses;
 
 type Raft = openraft::Raft<TypeConfig, StateMachine>;
 
@@ -167,8 +169,8 @@ impl RaftLog {
             parts.log.get_log_reader().await.read_vote().await?
         };
         let candidacy = Arc::new(Candidacy::new(&parts.options.timing, vote.is_some()));
-        let given = Arc::new(Given::new(vote));
-        let log = TappedLog { log: parts.log, given: given.clone() };
+        let tap = Arc::new(Tap::new(vote));
+        let log = TappedLog { log: parts.log, tap: tap.clone() };
         let statuses = Arc::new(Statuses::default());
         let machine = StateMachine::new(parts.state.clone(), parts.observer)?;
         let (applied, sizes) = (machine.applied_watch(), machine.sizes());
@@ -190,7 +192,7 @@ impl RaftLog {
         let every = parts.options.timing.heartbeat;
         let patience = parts.options.timing.election_max;
         let witnesses =
-            Arc::new(Witnesses::new(parts.id, given, raft.clone(), started.leader.clone()));
+            Arc::new(Witnesses::new(parts.id, tap, raft.clone(), started.leader.clone()));
         let inquiry = Inquiry::new(witnesses.clone(), parts.peers, statuses.clone(), every);
         let read_index = ReadIndex::new(raft.clone(), inquiry, handle.clone(), patience);
         let proposals = Proposals::new(raft.clone(), handle.clone(), statuses.clone());
@@ -230,7 +232,7 @@ impl RaftLog {
             raft: self.raft.clone(),
             state: self.state.clone(),
             candidacy: self.candidacy.clone(),
-            given: self.witnesses.given.clone(),
+            tap: self.witnesses.tap.clone(),
             statuses: self.statuses.clone(),
             status: Arc::new(move || own.status(*applied.borrow())),
             heartbeat: self.options.timing.heartbeat,

@@ -23,11 +23,11 @@ use super::peers::{NodeStatus, Statuses};
 use super::snapshot::{Receiving, SnapshotData};
 use super::state::StateStore;
 use super::state_machine::Snapshot;
+use super::tap::Tap;
 use super::types::{
     LogId, Malformed, SnapshotMeta, TypeConfig, Vote, decode_entry, decode_log_id_option,
     decode_vote, encode_log_id, encode_vote,
 };
-use super::witness::Given;
 use crate::proto::cluster as proto;
 use crate::proto::cluster::append_response::Result as AppendResult;
 use crate::proto::cluster::raft_server;
@@ -49,7 +49,7 @@ pub struct RaftService {
     pub(super) raft: Raft,
     pub(super) state: Arc<dyn StateStore>,
     pub(super) candidacy: Arc<Candidacy>,
-    pub(super) given: Arc<Given>,
+    pub(super) tap: Arc<Tap>,
     pub(super) statuses: Arc<Statuses>,
     pub(super) status: StatusSource,
     /// How often a leader is heard.
@@ -168,11 +168,11 @@ impl raft_server::Raft for RaftService {
         &self,
         request: Request<Streaming<proto::InquireRequest>>,
     ) -> Result<Response<Self::InquireStream>, Status> {
-        let (admitted, given) = (self.admit(&request)?, self.given.clone());
+        let (admitted, tap) = (self.admit(&request)?, self.tap.clone());
         Ok(Response::new(Box::pin(request.into_inner().map(move |question| {
             let proto::InquireRequest { header, term, number } = question?;
             admitted.check(header.as_ref(), admitted.peer)?;
-            if !given.follows(Leadership { term, node: admitted.peer }) {
+            if !tap.follows(Leadership { term, node: admitted.peer }) {
                 return Err(Status::failed_precondition("this node has voted for another"));
             }
             Ok(proto::InquireResponse { number })

@@ -2,10 +2,12 @@
 
 use std::collections::BTreeMap;
 
+use openraft::EntryPayload;
+
 use super::*;
 use crate::log::ReplicatedLog as _;
 use crate::raft::tests::{alone, leads, put};
-use crate::raft::types::from_entry_id;
+use crate::raft::types::{Entry, Vote, from_entry_id};
 use crate::raft::{MemoryLogStore, MemoryStateStore, NodeInfo};
 use crate::store::EntryId;
 
@@ -22,7 +24,7 @@ async fn leader(log: MemoryLogStore) -> (Arc<RaftLog>, Leadership) {
 #[tokio::test]
 async fn a_vote_for_another_counts_before_raft_has_reported_it() {
     let (node, own) = leader(MemoryLogStore::default()).await;
-    node.witnesses.given.vote(&Vote::new(own.term, 9));
+    node.witnesses.tap.vote(&Vote::new(own.term, 9));
     assert!(!node.is_confirmed_by(8, own) && node.witness(own).is_none());
     node.shutdown().await;
 }
@@ -33,11 +35,11 @@ async fn members_that_raft_has_not_reported_yet_are_not_guessed() {
     let index = *node.applied().borrow();
     let log_id = from_entry_id(EntryId::new(index, own));
     node.witnesses
-        .given
+        .tap
         .entry(&Entry { log_id, payload: EntryPayload::Membership(Default::default()) });
     assert!(!node.is_confirmed_by(8, own));
     // One that this node had got as a follower, and that was cut off since.
-    node.witnesses.given.vote(&Vote::new_committed(own.term, own.node));
+    node.witnesses.tap.vote(&Vote::new_committed(own.term, own.node));
     assert!(node.is_confirmed_by(8, own));
     node.shutdown().await;
 }

@@ -1,0 +1,96 @@
+//! Votes and memberships on their way to the log.
+//!
+//! **Invariant:** each is seen here before any other node hears of it.
+
+use std::io;
+use std::sync::atomic::{AtomicU64, Ordering::SeqCst};
+use std::sync::{Arc, Mutex, PoisonError};
+
+use openraft::storage::{IOFlushed, LogState, RaftLogStorage};
+use openraft::{EntryPayload, OptionalSend};
+
+use super::types::{Entry, LogId, TypeConfig, Vote, leadership};
+use crate::record::Leadership;
+
+/// What the log was last given, sooner than raft reports it.
+pub(super) struct Tap {
+    vote: Mutex<Option<Leadership>>,
+    membership: AtomicU64,
+}
+
+impl Tap {
+    pub(super) fn new(vote: Option<Vote>) -> Self {
+        let vote = Mutex::new(vote.map(|vote| leadership(&vote.leader_id)));
+        Self { vote, membership: AtomicU64::new(0) }
+    }
+
+    /// Whether this node has voted for nobody since that leader.
+    pub(super) fn follows(&self, leader: Leadership) -> bool {
+        *self.vote.lock().unwrap_or_else(PoisonError::into_inner) == Some(leader)
+    }
+
+    /// Index of the last membership since that vote; 0: none.
+    pub(super) fn membership(&self) -> u64 {
+        self.membership.load(SeqCst)
+    }
+
+    pub(super) fn vote(&self, vote: &Vote) {
+        *self.vote.lock().unwrap_or_else(PoisonError::into_inner) =
+            Some(leadership(&vote.leader_id));
+        self.membership.store(0, SeqCst);
+    }
+
+    pub(super) fn entry(&self, entry: &Entry) {
+        if matches!(entry.payload, EntryPayload::Membership(_)) {
+            self.membership.store(entry.log_id.index, SeqCst);
+        }
+    }
+}
+
+/// Any log, with a tap on its way in.
+pub(super) struct TappedLog<L> {
+    pub(super) log: L,
+    pub(super) tap: Arc<Tap>,
+}
+
+impl<L: RaftLogStorage<TypeConfig>> RaftLogStorage<TypeConfig> for TappedLog<L> {
+    type LogReader = L::LogReader;
+
+    async fn save_vote(&mut self, vote: &Vote) -> io::Result<()> {
+        self.tap.vote(vote);
+        self.log.save_vote(vote).await
+    }
+
+    async fn append<I>(&mut self, entries: I, callback: IOFlushed<TypeConfig>) -> io::Result<()>
+    where
+        I: IntoIterator<Item = Entry> + OptionalSend,
+        I::IntoIter: OptionalSend,
+    {
+        let tap = &self.tap;
+        self.log.append(entries.into_iter().inspect(|entry| tap.entry(entry)), callback).await
+    }
+
+    async fn get_log_state(&mut self) -> io::Result<LogState<TypeConfig>> {
+        self.log.get_log_state().await
+    }
+
+    async fn get_log_reader(&mut self) -> L::LogReader {
+        self.log.get_log_reader().await
+    }
+
+    async fn save_committed(&mut self, committed: Option<LogId>) -> io::Result<()> {
+        self.log.save_committed(committed).await
+    }
+
+    async fn read_committed(&mut self) -> io::Result<Option<LogId>> {
+        self.log.read_committed().await
+    }
+
+    async fn truncate_after(&mut self, last: Option<LogId>) -> io::Result<()> {
+        self.log.truncate_after(last).await
+    }
+
+    async fn purge(&mut self, upto: LogId) -> io::Result<()> {
+        self.log.purge(upto).await
+    }
+}
