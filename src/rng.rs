@@ -33,7 +33,7 @@ impl dyn Rng + '_ {
 
     /// A version 4 UUID (RFC 9562, section 5.4), in lower case with hyphens.
     pub fn uuid(&self) -> String {
-        uuid::Builder::from_random_bytes(self.bytes()).into_uuid().to_string()
+        uuid_of(self.bytes())
     }
 }
 
@@ -63,32 +63,37 @@ impl Rng for DrawnAhead<'_> {
     }
 }
 
-/// Asks its source for a kilobyte at a time, as each question is a system call. For names alone, never for keys or
-/// nonces: what is drawn lies in memory until its turn, and a copy of the machine would draw it again.
-pub struct InBulk {
+/// UUIDs for names, many at the cost of one system call. It is no [`Rng`], so that no key or nonce comes of it:
+/// what is drawn lies in memory until its turn, and a copy of the machine would draw it again.
+pub struct Uuids {
     source: Arc<dyn Rng>,
-    left: Mutex<Vec<u8>>,
+    left: Mutex<Vec<[u8; 16]>>,
 }
 
-impl InBulk {
+impl Uuids {
     pub fn new(source: Arc<dyn Rng>) -> Self {
         Self { source, left: Mutex::default() }
     }
-}
 
-impl Rng for InBulk {
-    fn fill(&self, buffer: &mut [u8]) {
+    /// Of version 4, in lower case with hyphens.
+    pub fn draw(&self) -> String {
         let mut left = self.left.lock().unwrap_or_else(PoisonError::into_inner);
-        if left.len() < buffer.len() {
-            left.resize(BULK_BYTES.max(buffer.len()), 0);
-            self.source.fill(&mut left);
+        loop {
+            if let Some(bytes) = left.pop() {
+                drop(left);
+                return uuid_of(bytes);
+            }
+            left.resize(UUIDS_AT_ONCE, [0; 16]);
+            self.source.fill(left.as_flattened_mut());
         }
-        let rest = left.len() - buffer.len();
-        buffer.copy_from_slice(left.drain(rest..).as_slice());
     }
 }
 
-const BULK_BYTES: usize = 1024;
+fn uuid_of(random: [u8; 16]) -> String {
+    uuid::Builder::from_random_bytes(random).into_uuid().to_string()
+}
+
+const UUIDS_AT_ONCE: usize = 64;
 
 /// The operating system's generator.
 pub struct SystemRng;

@@ -18,7 +18,7 @@ use super::tls::{Tls, TlsError};
 use super::unix::{self, SocketFile};
 use super::{Address, Handler, ListenerSettings};
 use crate::clock::Clock;
-use crate::rng::{InBulk, Rng};
+use crate::rng::{Rng, Uuids};
 use crate::stage::Stages;
 
 /// A listener at work. Dropping it ends it at once, connections included.
@@ -103,7 +103,7 @@ impl Listener {
         let service = Service {
             tls: tls.clone(),
             handler,
-            request_ids: InBulk::new(rng),
+            request_ids: Uuids::new(rng),
             requests: Arc::new(Semaphore::new(
                 settings.requests_max.clamp(1, Semaphore::MAX_PERMITS),
             )),

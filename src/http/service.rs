@@ -30,7 +30,7 @@ use super::status::Refusal;
 use super::timeouts::InFlight;
 use super::{Answer, BodyRule, Download, Handler, ListenerSettings, MetricsAccess, Tls};
 use crate::request::{self, Error, Operation};
-use crate::rng::{InBulk, Rng};
+use crate::rng::Uuids;
 use crate::stage::Stages;
 
 /// What all connections of a listener share.
@@ -38,7 +38,7 @@ pub(super) struct Service {
     pub(super) settings: ListenerSettings,
     pub(super) tls: Option<Arc<Tls>>,
     pub(super) handler: Arc<dyn Handler>,
-    pub(super) request_ids: InBulk,
+    pub(super) request_ids: Uuids,
     pub(super) requests: Arc<Semaphore>,
     pub(super) budget: Budget,
     pub(super) stages: Stages,
@@ -200,7 +200,7 @@ impl Service {
         rule: BodyRule,
         body: Incoming,
     ) -> Result<(request::Request, Option<Upload>, Share), Refusal> {
-        let id = <dyn Rng>::uuid(&self.request_ids);
+        let id = self.request_ids.draw();
         if head.body() == BodyKind::Ignored {
             return Ok((head.into_request(id), None, None));
         }

@@ -10,10 +10,8 @@ fn what_is_drawn_ahead_is_given_out_once_and_does_not_run_out() {
 }
 
 #[test]
-fn what_is_drawn_in_bulk_is_given_out_once_whatever_its_length() {
-    let bulk: &dyn Rng = &InBulk::new(Arc::new(SystemRng));
-    let drawn: BTreeSet<[u8; 12]> = (0..500).map(|_| bulk.bytes()).collect();
-    assert_eq!(drawn.len(), 500);
-    let long = bulk.bytes::<{ 2 * BULK_BYTES }>();
-    assert!(long.chunks(16).all(|part| part != [0; 16]));
+fn uuids_that_are_drawn_together_are_given_out_once() {
+    let uuids = Uuids::new(Arc::new(SystemRng));
+    let drawn: BTreeSet<String> = (0..3 * UUIDS_AT_ONCE).map(|_| uuids.draw()).collect();
+    assert_eq!(drawn.len(), 3 * UUIDS_AT_ONCE);
 }
