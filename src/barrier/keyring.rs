@@ -4,6 +4,7 @@
 //! in the log: the caller commits what `rotate` returns before it uses it.
 
 mod content;
+mod macs;
 mod names;
 
 pub use content::UnwrapError;
@@ -16,11 +17,12 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use bytes::Bytes;
 
 use crate::clock::Timestamp;
-use crate::crypto::{LockedKey, aead_open, aead_seal, equal, hmac_sha256};
+use crate::crypto::{HmacKey, Locked, LockedKey, aead_open, aead_seal, equal, hmac_sha256};
 use crate::key::Key;
 use crate::record::{Changes, Ciphertext, Directory, Revision, StoredDirectory, StoredKey};
 use crate::rng::Rng;
 use crate::secret::Secret;
+use macs::OwnMacs;
 use names::{Located, Names};
 
 /// Immutable but for the counts of encryptions: a rotation makes another, which shares the keys
@@ -250,12 +252,19 @@ impl Keyring {
     /// Shows that an encoded batch comes from a node that was unsealed. The key outlives
     /// rotations.
     pub fn mac(&self, batch: &[u8]) -> [u8; 32] {
-        hmac_sha256(self.fixed.batch_mac.expose(), &[BATCH_TAG, batch])
+        self.fixed.prepared.expose().batch_mac.sign(&[BATCH_TAG, batch])
     }
 
-    /// In constant time.
+    /// As [`Self::mac`], of a batch that this node is going to apply: [`Self::verify_mac`] then has less to do.
+    pub fn mac_of_own(&self, batch: &Bytes) -> [u8; 32] {
+        let mac = self.mac(batch);
+        self.fixed.own_macs.keep(batch, mac);
+        mac
+    }
+
+    /// In a time that tells nothing of the right one.
     pub fn verify_mac(&self, batch: &[u8], mac: &[u8]) -> bool {
-        equal(&self.mac(batch), mac)
+        self.fixed.own_macs.take(batch, mac) || equal(&self.mac(batch), mac)
     }
 
     /// Shows to the other end of a TLS connection that this end is unsealed. Role and ids keep it
@@ -303,7 +312,7 @@ impl Keyring {
     }
 
     fn path_hash(&self, parts: &[&[u8]]) -> [u8; 16] {
-        let hash = hmac_sha256(self.fixed.path.expose(), parts);
+        let hash = self.fixed.prepared.expose().path.sign(parts);
         let mut half = [0; 16];
         half.copy_from_slice(hash.split_at(16).0);
         half
@@ -418,15 +427,28 @@ struct FixedKeys {
     path: LockedKey,
     batch_mac: LockedKey,
     forward_proof: LockedKey,
+    prepared: Locked<Prepared>,
+    own_macs: OwnMacs,
     /// What `path` makes of names.
     directories: Names<Located<StoredDirectory, Directory>>,
     records: Names<Located<StoredKey, Revision>>,
 }
 
+/// Keys that each request needs several times, ready for use; in one page, as few may be locked.
+struct Prepared {
+    path: HmacKey,
+    batch_mac: HmacKey,
+}
+
 impl FixedKeys {
     fn new(path: LockedKey, batch_mac: LockedKey, forward_proof: LockedKey) -> Self {
         let (directories, records) = (Names::new(), Names::new());
-        Self { path, batch_mac, forward_proof, directories, records }
+        let prepared = Locked::new(Prepared {
+            path: HmacKey::new(path.expose()),
+            batch_mac: HmacKey::new(batch_mac.expose()),
+        });
+        let own_macs = OwnMacs::new();
+        Self { path, batch_mac, forward_proof, prepared, own_macs, directories, records }
     }
 }
 

@@ -167,7 +167,7 @@ impl Barrier {
             restore: None,
         };
         let encoded = sealed.encode();
-        let mac = Bytes::copy_from_slice(&keyring.mac(&encoded));
+        let mac = Bytes::copy_from_slice(&keyring.mac_of_own(&encoded));
         Ok(SealedBatch::entry(sealed.version(), encoded, mac))
     }
 

@@ -58,7 +58,7 @@ pub fn hmac_sha256(key: &[u8], parts: &[&[u8]]) -> [u8; 32] {
 }
 
 /// For many HMACs under one key, at half the cost each. Its memory is not locked: what must not be
-/// swapped out stays a [`LockedKey`].
+/// swapped out is put into a [`super::Locked`].
 #[derive(Clone)]
 pub struct HmacKey(hmac::Key);
 

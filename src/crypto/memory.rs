@@ -5,6 +5,7 @@
 
 use std::fmt;
 use std::io;
+use std::mem::MaybeUninit;
 use std::ptr::{self, NonNull};
 use std::sync::atomic::{AtomicBool, Ordering};
 
@@ -18,24 +19,20 @@ use crate::rng::Rng;
 
 /// A 256-bit key in a page of its own: locked into memory, left out of core dumps, zeroed when
 /// dropped. Has no `Clone` and no `PartialEq`, on purpose.
-pub struct LockedKey {
-    key: NonNull<[u8; KEY_BYTES]>,
-    /// Where the system had no page to give, on the heap.
-    is_mapped: bool,
-}
+pub struct LockedKey(Locked<[u8; KEY_BYTES]>);
 
 impl LockedKey {
     /// The caller zeroes its copy.
     pub fn new(key: &[u8; KEY_BYTES]) -> Self {
-        let mut locked = Self::zeroed();
-        locked.bytes_mut().copy_from_slice(key);
-        locked
+        let mut locked = Locked::new([0; KEY_BYTES]);
+        locked.expose_mut().copy_from_slice(key);
+        Self(locked)
     }
 
     pub fn generate(rng: &dyn Rng) -> Self {
-        let mut locked = Self::zeroed();
-        rng.fill(locked.bytes_mut());
-        locked
+        let mut locked = Locked::new([0; KEY_BYTES]);
+        rng.fill(locked.expose_mut());
+        Self(locked)
     }
 
     /// `None` where it is not 32 bytes long. The caller zeroes its copy.
@@ -45,62 +42,75 @@ impl LockedKey {
 
     /// The key itself. Every call is a place to review.
     pub fn expose(&self) -> &[u8; KEY_BYTES] {
-        // SAFETY: `key` points to 32 initialised bytes that live until drop, and writing needs
-        // `&mut self`.
-        unsafe { self.key.as_ref() }
+        self.0.expose()
     }
+}
 
-    fn zeroed() -> Self {
+/// As a [`LockedKey`], for what is made of one. Only the value's own bytes are in the page, not what it points to.
+pub struct Locked<T> {
+    value: NonNull<T>,
+    /// Where the system had no page to give, on the heap.
+    is_mapped: bool,
+}
+
+impl<T> Locked<T> {
+    pub fn new(value: T) -> Self {
+        const { assert!(size_of::<T>() > 0 && align_of::<T>() <= PAGE_BYTES_MIN) };
+        let (bytes, protection) = (size_of::<T>(), ProtFlags::READ | ProtFlags::WRITE);
         // SAFETY: without an address of ours, a new mapping touches no memory in use.
-        let page = unsafe {
-            mmap_anonymous(
-                ptr::null_mut(),
-                KEY_BYTES,
-                ProtFlags::READ | ProtFlags::WRITE,
-                MapFlags::PRIVATE,
-            )
-        };
-        let page = page.ok().and_then(|page| NonNull::new(page.cast::<[u8; KEY_BYTES]>()));
-        let Some(key) = page else {
+        let page = unsafe { mmap_anonymous(ptr::null_mut(), bytes, protection, MapFlags::PRIVATE) };
+        let Some(page) = page.ok().and_then(|page| NonNull::new(page.cast::<T>())) else {
             IS_LOCKED.store(false, Ordering::Relaxed);
-            return Self { key: Box::leak(Box::new([0; KEY_BYTES])).into(), is_mapped: false };
+            return Self { value: Box::leak(Box::new(value)).into(), is_mapped: false };
         };
         // SAFETY: the page is ours, whole, and both calls leave its contents as they are.
         let locked = unsafe {
-            let advised = madvise(key.as_ptr().cast(), KEY_BYTES, Advice::LinuxDontDump);
-            mlock(key.as_ptr().cast(), KEY_BYTES).and(advised)
+            let advised = madvise(page.as_ptr().cast(), bytes, Advice::LinuxDontDump);
+            mlock(page.as_ptr().cast(), bytes).and(advised)
         };
         if locked.is_err() {
             IS_LOCKED.store(false, Ordering::Relaxed);
         }
-        Self { key, is_mapped: true }
+        // SAFETY: it is large enough, aligned, and holds nothing yet.
+        unsafe { page.write(value) };
+        Self { value: page, is_mapped: true }
     }
 
-    fn bytes_mut(&mut self) -> &mut [u8; KEY_BYTES] {
+    pub fn expose(&self) -> &T {
+        // SAFETY: `value` was written by `new` and lives until drop, and writing needs `&mut self`.
+        unsafe { self.value.as_ref() }
+    }
+
+    fn expose_mut(&mut self) -> &mut T {
         // SAFETY: as in `expose`, and `&mut self` means that nobody reads.
-        unsafe { self.key.as_mut() }
+        unsafe { self.value.as_mut() }
     }
 }
 
-impl Drop for LockedKey {
+impl<T> Drop for Locked<T> {
     fn drop(&mut self) {
-        self.bytes_mut().zeroize();
+        let mut place = self.value.cast::<MaybeUninit<T>>();
+        // SAFETY: the value is dropped once, and after that its place is taken for mere bytes.
+        unsafe {
+            self.value.drop_in_place();
+            place.as_mut().zeroize();
+        }
         if self.is_mapped {
-            // SAFETY: mapped by `zeroed` with this length, and nothing points to it any more.
+            // SAFETY: mapped by `new` with this length, and nothing points to it any more.
             // Unmapping unlocks.
-            let unmapped = unsafe { munmap(self.key.as_ptr().cast(), KEY_BYTES) };
+            let unmapped = unsafe { munmap(place.as_ptr().cast(), size_of::<T>()) };
             debug_assert!(unmapped.is_ok(), "the mapping was ours");
         } else {
-            // SAFETY: leaked by `zeroed` from a box of this type.
-            drop(unsafe { Box::from_raw(self.key.as_ptr()) });
+            // SAFETY: leaked by `new` from a box of the same layout.
+            drop(unsafe { Box::from_raw(place.as_ptr()) });
         }
     }
 }
 
-// SAFETY: it owns its bytes, as a box does; shared access only reads.
-unsafe impl Send for LockedKey {}
-// SAFETY: as above.
-unsafe impl Sync for LockedKey {}
+// SAFETY: it owns its value, as a box does.
+unsafe impl<T: Send> Send for Locked<T> {}
+// SAFETY: as above; shared access only reads.
+unsafe impl<T: Sync> Sync for Locked<T> {}
 
 impl fmt::Debug for LockedKey {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
@@ -130,6 +140,7 @@ pub fn memory_is_locked() -> bool {
 }
 
 const KEY_BYTES: usize = 32;
+const PAGE_BYTES_MIN: usize = 4096;
 
 static IS_LOCKED: AtomicBool = AtomicBool::new(true);
 

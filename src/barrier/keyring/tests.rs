@@ -224,6 +224,15 @@ fn a_mac_is_of_one_batch_and_one_cluster() {
 }
 
 #[test]
+fn the_mac_of_an_own_batch_is_good_for_no_more_than_any() {
+    let (keyring, batch) = (Keyring::generate(&SystemRng, NOW), Bytes::from_static(b"batch"));
+    assert!(!keyring.verify_mac(b"batcH", &keyring.mac_of_own(&batch)));
+    let mac = keyring.mac_of_own(&batch);
+    assert!(!Keyring::generate(&SystemRng, NOW).verify_mac(&batch, &mac));
+    assert!(keyring.verify_mac(&batch, &mac) && keyring.verify_mac(&batch, &mac));
+}
+
+#[test]
 fn a_forwarding_proof_is_of_one_connection_end_and_pair() {
     let keyring = Keyring::generate(&SystemRng, NOW);
     let proof = keyring.forward_proof(b"exporter", ProofRole::Dialler, 1, 2);

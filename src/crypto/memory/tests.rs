@@ -29,6 +29,16 @@ fn the_page_of_a_key_is_locked_and_left_out_of_core_dumps() {
 }
 
 #[test]
+fn what_is_locked_is_in_such_a_page_and_is_dropped_once() {
+    let counted = std::sync::Arc::new(());
+    let locked = Locked::new(([7_u8; 2000], counted.clone()));
+    assert!(flags_of(ptr::from_ref(locked.expose()) as usize).contains(&"dd".to_owned()));
+    assert_eq!((locked.expose().0, std::sync::Arc::strong_count(&counted)), ([7; 2000], 2));
+    drop(locked);
+    assert_eq!(std::sync::Arc::strong_count(&counted), 1);
+}
+
+#[test]
 fn a_protected_process_leaves_no_core_dump() {
     protect_process_memory().unwrap();
     let limits = fs::read_to_string("/proc/self/limits").unwrap();
