@@ -12,7 +12,7 @@ use crate::proto::forward as proto;
 use crate::proto::forward::Operation as EncodedOperation;
 use crate::record::{Numbers, OriginId, RequestId};
 use crate::request::wire::{
-    Malformed, decode_error, decode_forwarded, encode_error, encode_reply, parse,
+    Malformed, decode_error, decode_forwarded, encode_error, encode_reply, json, parse,
 };
 use crate::request::{Error, Operation, Reply, Request};
 use crate::secret::Secret;
@@ -78,7 +78,7 @@ impl From<Malformed> for ForwardError {
     }
 }
 
-pub(super) fn encode(forwarded: &Forwarded) -> Result<proto::Request, Error> {
+pub(super) fn encode(forwarded: &Forwarded) -> proto::Request {
     let request = &forwarded.request;
     let headers = request
         .headers
@@ -96,13 +96,13 @@ pub(super) fn encode(forwarded: &Forwarded) -> Result<proto::Request, Error> {
         }
         None => {}
     }
-    Ok(proto::Request {
+    proto::Request {
         version: VERSION,
         id: request.id.clone(),
         operation: encode_operation(request.operation).into(),
         namespace: request.namespace.clone(),
         path: request.path.clone(),
-        parameters: serde_json::to_vec(&request.params).map_err(Error::internal)?.into(),
+        parameters: json(&request.params),
         token: request.token.as_ref().map(|token| token.expose().clone()),
         wrap_ttl_milliseconds: request.wrap_ttl.map(milliseconds),
         remote: request.remote.map(|remote| remote.to_string()),
@@ -122,7 +122,7 @@ pub(super) fn encode(forwarded: &Forwarded) -> Result<proto::Request, Error> {
         finished: forwarded.finished.iter().flat_map(|(first, last)| [*first, *last]).collect(),
         leader_term: forwarded.leader_term,
         follows: forwarded.witness.is_some(),
-    })
+    }
 }
 
 /// `peer`: who has sent it, as the connection has proven.

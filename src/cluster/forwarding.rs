@@ -49,7 +49,6 @@ impl Cluster {
         forwarded: &Forwarded,
     ) -> Result<(Outcome, u64), ForwardError> {
         let message = encode(forwarded);
-        let message = message.map_err(|_| ForwardError::Malformed("request"))?;
         let answer = async {
             match self.exchanges.send(node, message) {
                 Ok(sent) => sent.answer().await,
@@ -78,7 +77,7 @@ impl Cluster {
         forwarded: &Forwarded,
         body: BodyChunks,
     ) -> Result<(Outcome, u64), ForwardError> {
-        let message = encode(forwarded).map_err(|_| ForwardError::Malformed("request"))?;
+        let message = encode(forwarded);
         let mut client = self.forward_client(node, info);
         let first = stream::once(async { Part::Request(message) });
         let parts = first.chain(parts(body)).map(|part| proto::UploadPart { part: Some(part) });

@@ -281,9 +281,13 @@ pub fn parse<T: DeserializeOwned>(bytes: &[u8]) -> Result<T, Malformed> {
 }
 
 /// Maps and values of JSON alone, which never fail.
-fn json(value: &impl Serialize) -> Bytes {
-    serde_json::to_vec(value).unwrap_or_default().into()
+pub fn json(value: &impl Serialize) -> Bytes {
+    let mut bytes = Vec::with_capacity(USUAL_BYTES);
+    serde_json::to_writer(&mut bytes, value).map(|()| bytes.into()).unwrap_or_default()
 }
+
+/// A secret of a kilobyte fits: each time that a buffer grows it is copied, and the old one wiped.
+const USUAL_BYTES: usize = 2048;
 
 fn pairs(map: &BTreeMap<String, String>) -> Vec<proto::Pair> {
     let pair = |(name, value): (&String, &String)| proto::Pair {

@@ -53,7 +53,7 @@ fn a_request_arrives_as_it_was_sent() {
             leader_term: 9,
             witness: Some(2),
         };
-        let message = encode(&sent).unwrap();
+        let message = encode(&sent);
         assert_eq!(format!("{message:?}"), "Request(..)", "a token would be shown");
         let bytes = message.encode_to_vec();
         let got = decode(proto::Request::decode(bytes.as_slice()).unwrap(), Some(2)).unwrap();
@@ -79,7 +79,7 @@ fn least() -> Forwarded {
 #[test]
 fn a_request_without_all_its_parts_arrives_too() {
     let sent = least();
-    let got = decode(encode(&sent).unwrap(), None).unwrap();
+    let got = decode(encode(&sent), None).unwrap();
     assert_eq!(format!("{got:?}"), format!("{sent:?}"));
 }
 
@@ -88,7 +88,7 @@ fn a_witness_is_who_has_the_connection_and_says_that_it_follows() {
     let cases = [(Some(3), Some(2), Some(2)), (Some(3), None, None), (None, Some(2), None)];
     for (witness, peer, expected) in cases {
         let sent = Forwarded { witness, ..least() };
-        assert_eq!(decode(encode(&sent).unwrap(), peer).unwrap().witness, expected);
+        assert_eq!(decode(encode(&sent), peer).unwrap().witness, expected);
     }
 }
 
@@ -105,7 +105,7 @@ fn what_cannot_be_read_is_refused() {
         ("an address that is none", |message| message.remote = Some("here".into())),
     ];
     for (why, change) in changes {
-        let mut message = encode(&least()).unwrap();
+        let mut message = encode(&least());
         change(&mut message);
         assert!(decode(message, None).is_err(), "{why}");
     }
@@ -219,7 +219,7 @@ fn json_passes_as_deep_as_a_listener_takes_it() {
         leader_term: 1,
         witness: None,
     };
-    assert_eq!(decode(encode(&sent).unwrap(), None).unwrap().request.params, params);
+    assert_eq!(decode(encode(&sent), None).unwrap().request.params, params);
     let answer = encode_answer(Outcome::Answered(Ok(Reply::data(params))), 1);
     assert!(decode_answer(answer).is_ok());
 }
