@@ -6,12 +6,39 @@ use std::fmt;
 use schemars::{JsonSchema, Schema, SchemaGenerator};
 use serde::{Deserialize, Deserializer};
 use subtle::ConstantTimeEq as _;
-use zeroize::Zeroize;
+use zeroize::Zeroize as _;
 
 /// Has no `Clone`, `Display`, `PartialEq` or `Serialize`, on purpose.
-pub struct Secret<T: Zeroize>(T);
+pub struct Secret<T: Wipe>(T);
 
-impl<T: Zeroize> Secret<T> {
+/// What a [`Secret`] may hold.
+pub trait Wipe {
+    /// Zeroes all memory that it owns.
+    fn wipe(&mut self);
+}
+
+// `zeroize` takes what is in use byte by byte, and the rest of the room at once.
+impl Wipe for Vec<u8> {
+    fn wipe(&mut self) {
+        self.clear();
+        self.zeroize();
+    }
+}
+
+impl Wipe for String {
+    fn wipe(&mut self) {
+        self.clear();
+        self.zeroize();
+    }
+}
+
+impl<const N: usize> Wipe for [u8; N] {
+    fn wipe(&mut self) {
+        self.zeroize();
+    }
+}
+
+impl<T: Wipe> Secret<T> {
     pub fn new(value: T) -> Self {
         Self(value)
     }
@@ -22,33 +49,40 @@ impl<T: Zeroize> Secret<T> {
     }
 }
 
-impl<T: Zeroize + AsRef<[u8]>> Secret<T> {
+impl Secret<Vec<u8>> {
+    /// Takes away its first bytes, or all where it has fewer.
+    pub fn cut_front(&mut self, bytes: usize) {
+        self.0.drain(..bytes.min(self.0.len()));
+    }
+}
+
+impl<T: Wipe + AsRef<[u8]>> Secret<T> {
     /// Compares in time that depends on the lengths alone.
     pub fn matches(&self, other: &[u8]) -> bool {
         self.0.as_ref().ct_eq(other).into()
     }
 }
 
-impl<T: Zeroize> Drop for Secret<T> {
+impl<T: Wipe> Drop for Secret<T> {
     fn drop(&mut self) {
-        self.0.zeroize();
+        self.0.wipe();
     }
 }
 
-impl<T: Zeroize> fmt::Debug for Secret<T> {
+impl<T: Wipe> fmt::Debug for Secret<T> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str("Secret(..)")
     }
 }
 
-impl<'de, T: Zeroize + Deserialize<'de>> Deserialize<'de> for Secret<T> {
+impl<'de, T: Wipe + Deserialize<'de>> Deserialize<'de> for Secret<T> {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
         T::deserialize(deserializer).map(Self)
     }
 }
 
 /// Marks the field as sensitive, so that the UI masks it and the audit log hashes it.
-impl<T: Zeroize + JsonSchema> JsonSchema for Secret<T> {
+impl<T: Wipe + JsonSchema> JsonSchema for Secret<T> {
     fn schema_name() -> Cow<'static, str> {
         T::schema_name()
     }
