@@ -43,6 +43,9 @@ pub enum MembershipError {
     /// It did not catch up in time; nothing was changed.
     #[error("the node has not caught up with the log")]
     Behind,
+    /// Nothing was changed.
+    #[error("the node's program is older than those of the voters: upgrade it first")]
+    Older,
     /// No unsealed voter with the whole log is in contact, or it did not take over.
     #[error("no node can take over")]
     NoSuccessor,
@@ -174,7 +177,8 @@ impl RaftLog {
     /// Gives a learner a vote once it has caught up, and takes `replaced` out in the same change.
     ///
     /// # Errors
-    /// [`MembershipError::Behind`] where it has not caught up within `limit`.
+    /// [`MembershipError::Behind`] where it has not caught up within `limit`, and
+    /// [`MembershipError::Older`].
     pub async fn promote(
         &self,
         id: u64,
@@ -182,6 +186,10 @@ impl RaftLog {
         limit: Duration,
     ) -> Result<(), MembershipError> {
         self.catch_up(id, limit).await?;
+        if is_older(&self.configuration(), id).ok_or(MembershipError::Behind)? {
+            tracing::warn!(id, "{}", MembershipError::Older);
+            return Err(MembershipError::Older);
+        }
         let mut changes = vec![ChangeMembers::AddVoterIds(BTreeSet::from([id]))];
         if let Some(replaced) = replaced {
             changes.push(ChangeMembers::RemoveVoters(BTreeSet::from([replaced])));
@@ -423,6 +431,14 @@ fn membership_error(error: RaftError<TypeConfig, ClientWriteError<TypeConfig>>) 
         RaftError::APIError(error) => MembershipError::Refused(error.to_string()),
         RaftError::Fatal(fatal) => MembershipError::Stopped(fatal.to_string()),
     }
+}
+
+/// Whether all voters that were heard read a format that this member does not; `None` where it was not heard.
+/// It takes such entries into its log, seems to have caught up, and ends as it applies the first.
+fn is_older(members: &[Member], id: u64) -> Option<bool> {
+    let level = |member: &Member| Some(member.status.as_ref()?.feature_level);
+    let own = level(members.iter().find(|member| member.id == id)?)?;
+    Some(members.iter().filter(|member| member.voter).filter_map(level).all(|level| level > own))
 }
 
 const IN_PROGRESS_RETRY: Duration = Duration::from_millis(10);

@@ -36,3 +36,24 @@ fn whoever_has_most_of_the_log_and_can_lead_at_once_succeeds() {
     let members = [able(1, 5000), able(2, 3999)];
     assert_eq!(ablest(&members, (1, 5000), RECENT), None, "it would refuse");
 }
+
+#[test]
+fn a_learner_is_too_old_to_vote_unless_a_voter_is_as_old() {
+    let of = |id, voter, level: Option<u32>| {
+        let status =
+            level.map(|feature_level| NodeStatus { feature_level, ..NodeStatus::default() });
+        Member { voter, status, ..able(id, 100) }
+    };
+    for (second, learner, expected) in [
+        (of(2, true, Some(2)), Some(1), Some(true)),
+        (of(2, true, None), Some(1), Some(true)),
+        (of(2, false, Some(1)), Some(1), Some(true)),
+        (of(2, true, Some(1)), Some(1), Some(false)),
+        (of(2, true, Some(2)), Some(2), Some(false)),
+        (of(2, true, Some(2)), Some(3), Some(false)),
+        (of(2, true, Some(2)), None, None),
+    ] {
+        let members = [of(1, true, Some(2)), second, of(3, false, learner)];
+        assert_eq!(is_older(&members, 3), expected, "{members:?}");
+    }
+}
