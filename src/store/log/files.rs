@@ -23,11 +23,12 @@ pub(super) struct Files {
 #[derive(Default)]
 struct State {
     segments: BTreeMap<u64, Arc<dyn File>>,
-    spare: Option<Spare>,
+    /// Up to [`SPARES_MAX`].
+    spares: Vec<Spare>,
     /// Purged; to be reused or deleted.
     condemned: Vec<u64>,
     /// Names spare files.
-    spares: u64,
+    last_spare: u64,
 }
 
 /// A file of full length, on disk, that holds no segment: zeros, or what is no longer needed.
@@ -38,7 +39,7 @@ pub(super) struct Spare {
 
 impl Files {
     /// Of a folder that has been recovered: `segments` are those in use, all others that this
-    /// program has made are deleted, but one spare is kept.
+    /// program has made are deleted, but spares are kept.
     pub(super) fn new(
         vfs: Arc<dyn Vfs>,
         folder: &Path,
@@ -53,11 +54,11 @@ impl Files {
                     state.condemned.push(number);
                 }
             } else if let Some(number) = name.strip_prefix(SPARE).and_then(|n| n.parse().ok()) {
-                state.spares = state.spares.max(number);
+                state.last_spare = state.last_spare.max(number);
                 let file = vfs.open(&path).map_err(Error::io("open", &path))?;
                 let bytes = file.bytes().map_err(Error::io("measure", &path))?;
-                if state.spare.is_none() && bytes == u64::from(segment_bytes) {
-                    state.spare = Some(Spare { file, path });
+                if bytes == u64::from(segment_bytes) {
+                    state.spares.push(Spare { file, path });
                 } else {
                     vfs.unlink(&path).map_err(Error::io("delete", &path))?;
                 }
@@ -65,14 +66,16 @@ impl Files {
                 vfs.unlink(&path).map_err(Error::io("delete", &path))?;
             }
         }
-        Ok(Self {
+        let files = Self {
             vfs,
             folder: folder.to_owned(),
             segment_bytes,
             state: Mutex::new(state),
             making: Mutex::new(()),
             is_awaited: AtomicBool::new(false),
-        })
+        };
+        files.keep_spares(files.spares_wanted())?;
+        Ok(files)
     }
 
     /// `None` where it was purged.
@@ -86,25 +89,25 @@ impl Files {
 
     /// Makes one where none is ready.
     pub(super) fn take_spare(&self) -> Result<Spare, Error> {
-        if let Some(ready) = self.state().spare.take() {
+        if let Some(ready) = self.state().spares.pop() {
             return Ok(ready);
         }
         self.is_awaited.store(true, Ordering::Relaxed);
         let _making = self.making.lock().unwrap_or_else(PoisonError::into_inner);
-        let ready = self.state().spare.take();
+        let ready = self.state().spares.pop();
         let spare = ready.map_or_else(|| self.make_spare(), Ok);
         self.is_awaited.store(false, Ordering::Relaxed);
         spare
     }
 
     pub(super) fn has_spare(&self) -> bool {
-        self.state().spare.is_some()
+        !self.state().spares.is_empty()
     }
 
     /// Whether [`Self::tend`] has anything to do.
     pub(super) fn need_care(&self) -> bool {
         let state = self.state();
-        state.spare.is_none() || !state.condemned.is_empty()
+        state.spares.is_empty() || !state.condemned.is_empty()
     }
 
     /// Makes the file a segment, durably. Its header and first batch are on disk already: a
@@ -129,22 +132,26 @@ impl Files {
     /// Reuses or deletes what is condemned, and has a spare ready when it returns.
     pub(super) fn tend(&self) -> Result<(), Error> {
         let _making = self.making.lock().unwrap_or_else(PoisonError::into_inner);
-        let mut condemned = std::mem::take(&mut self.state().condemned);
+        let wanted = self.spares_wanted();
+        self.keep_spares(wanted)?;
+        let condemned = std::mem::take(&mut self.state().condemned);
         if !condemned.is_empty() {
-            let reused = if self.has_spare() { None } else { self.reuse(&mut condemned)? };
+            let wanted = wanted.saturating_sub(self.state().spares.len());
+            let mut reused = Vec::new();
             for number in condemned {
                 let path = self.path(number);
-                self.vfs.unlink(&path).map_err(Error::io("delete", &path))?;
+                match if reused.len() < wanted { self.reuse(&path)? } else { None } {
+                    Some(spare) => reused.push(spare),
+                    None => self.vfs.unlink(&path).map_err(Error::io("delete", &path))?,
+                }
             }
             // Before it is written to: were its new name lost, it would be a damaged segment.
             self.sync_folder()?;
-            if let Some(spare) = reused {
-                self.state().spare = Some(spare);
-            }
+            self.state().spares.append(&mut reused);
         }
         if !self.has_spare() {
             let spare = self.make_spare()?;
-            self.state().spare = Some(spare);
+            self.state().spares.push(spare);
         }
         Ok(())
     }
@@ -154,18 +161,33 @@ impl Files {
         self.vfs.free(&self.folder).map_err(Error::io("measure", &self.folder))
     }
 
+    /// Segments are purged several at a time, and needed one by one: to delete them and fill new ones
+    /// writes the log twice. Where the disk is nearly full, their room is needed more.
+    fn spares_wanted(&self) -> usize {
+        let ample = u64::from(self.segment_bytes) * AMPLE_SEGMENTS;
+        if self.free().is_ok_and(|free| free.bytes >= ample) { SPARES_MAX } else { 1 }
+    }
+
+    /// Deletes those beyond so many.
+    fn keep_spares(&self, kept: usize) -> Result<(), Error> {
+        let mut state = self.state();
+        let kept = kept.min(state.spares.len());
+        let surplus = state.spares.split_off(kept);
+        drop(state);
+        let delete =
+            |Spare { path, .. }| self.vfs.unlink(&path).map_err(Error::io("delete", &path));
+        surplus.into_iter().try_for_each(delete)
+    }
+
     /// What it holds need not be wiped: batches carry the number of their segment.
-    fn reuse(&self, condemned: &mut Vec<u64>) -> Result<Option<Spare>, Error> {
-        let Some(number) = condemned.pop() else { return Ok(None) };
-        let from = self.path(number);
-        let file = self.vfs.open(&from).map_err(Error::io("open", &from))?;
-        let bytes = file.bytes().map_err(Error::io("measure", &from))?;
+    fn reuse(&self, from: &Path) -> Result<Option<Spare>, Error> {
+        let file = self.vfs.open(from).map_err(Error::io("open", from))?;
+        let bytes = file.bytes().map_err(Error::io("measure", from))?;
         if bytes != u64::from(self.segment_bytes) {
-            condemned.push(number);
             return Ok(None);
         }
         let path = self.next_spare_path();
-        self.vfs.rename(&from, &path).map_err(Error::io("rename to", &path))?;
+        self.vfs.rename(from, &path).map_err(Error::io("rename to", &path))?;
         Ok(Some(Spare { file, path }))
     }
 
@@ -206,8 +228,8 @@ impl Files {
 
     fn next_spare_path(&self) -> PathBuf {
         let mut state = self.state();
-        state.spares += 1;
-        self.folder.join(format!("{SPARE}{}", state.spares))
+        state.last_spare += 1;
+        self.folder.join(format!("{SPARE}{}", state.last_spare))
     }
 
     fn sync_folder(&self) -> Result<(), Error> {
@@ -231,6 +253,10 @@ pub(super) fn segment_path(folder: &Path, number: u64) -> PathBuf {
 const SEGMENT: &str = ".log";
 const SPARE: &str = "spare-";
 const UNFINISHED: &str = "unfinished";
+/// What is written between two checkpoints usually fits into them.
+const SPARES_MAX: usize = 4;
+/// Free room, in segments, from which on more than one spare is kept.
+const AMPLE_SEGMENTS: u64 = 32;
 /// Zeros that are written at once. Linux caches a file in pieces as large as it was written in, and goes
 /// through all blocks of a piece for each later write to it.
 const FILL_BYTES: usize = 32 << 10;

@@ -257,6 +257,62 @@ fn purged_segments_are_reused() {
     assert_eq!(open(&model).unwrap().state().last, Some(id(59)));
 }
 
+/// As a node does it: a spare is made as soon as one is taken, and a checkpoint frees several segments.
+#[test]
+fn segments_that_are_purged_together_are_all_reused_unless_room_is_short() {
+    for (free, spares_most, are_made) in [(1 << 30, 4, false), (1 << 16, 1, true)] {
+        let model = Model::default();
+        model.set_free(Free { bytes: free, files: None });
+        let log = open(&model).unwrap();
+        let allocated = || model.calls().iter().filter(|call| **call == Call::Allocate).count();
+        let write = |indexes: Range<u64>, between_purges: u64| {
+            for index in indexes {
+                append(&log, vec![entry(index, 3000)]);
+                log.0.core.tend();
+                if index % between_purges == 0 {
+                    log.checkpointed(id(index)).unwrap();
+                    log.purge(id(index)).unwrap();
+                    drain(&log);
+                    log.0.core.tend();
+                }
+            }
+        };
+        write(1..31, 30);
+        assert_eq!(spares(&model), spares_most);
+        let before = allocated();
+        write(31..85, 6);
+        assert_eq!(allocated() > before, are_made, "{free}");
+        drop(log);
+        assert_eq!(open(&model).unwrap().state().last, Some(id(84)));
+    }
+}
+
+#[test]
+fn all_spares_but_one_go_where_room_has_become_short() {
+    for restarts in [false, true] {
+        let model = Model::default();
+        let log = open(&model).unwrap();
+        (1..31).for_each(|index| append(&log, vec![entry(index, 3000)]));
+        log.checkpointed(id(30)).unwrap();
+        log.purge(id(30)).unwrap();
+        drain(&log);
+        log.0.core.tend();
+        assert_eq!(spares(&model), 4);
+        model.set_free(Free { bytes: 1 << 16, files: None });
+        if restarts {
+            drop(log);
+            open(&model).unwrap();
+        } else {
+            log.0.core.tend();
+        }
+        assert_eq!(spares(&model), 1, "{restarts}");
+    }
+}
+
+fn spares(model: &Model) -> usize {
+    model.list(&folder()).unwrap().iter().filter(|name| name.starts_with("spare")).count()
+}
+
 #[test]
 fn failed_sync_stops_the_log_and_is_not_tried_again() {
     let model = Model::default();
