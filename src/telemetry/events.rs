@@ -4,6 +4,7 @@
 //! up what is less than a 700th of the greatest value: one stall, and the median is wrong.
 
 use std::collections::BTreeMap;
+use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
@@ -34,7 +35,14 @@ struct Family {
 struct Series {
     labels: LabelSet,
     values: Mutex<Values>,
+    lanes: [Lane; LANES],
 }
+
+/// What a thread has told, and is not among the values yet. A request tells some ten series: were each
+/// sorted in at once, their memory would go from processor to processor all the time.
+#[derive(Default)]
+#[repr(align(64))]
+struct Lane(Mutex<Vec<f64>>);
 
 #[derive(Clone)]
 struct Values {
@@ -59,7 +67,7 @@ impl Events {
         }
         *begun = now;
         for series in lock(&self.summaries).values().flat_map(|family| family.series.values()) {
-            let periods = &mut lock(&series.values).periods;
+            let periods = &mut series.all_values().periods;
             periods.rotate_right(1);
             periods[0] = sketch();
         }
@@ -81,8 +89,22 @@ impl Events {
 }
 
 impl Series {
+    fn all_values(&self) -> MutexGuard<'_, Values> {
+        self.lanes.iter().for_each(|lane| self.sort_in(&mut lock(&lane.0)));
+        lock(&self.values)
+    }
+
+    fn sort_in(&self, told: &mut Vec<f64>) {
+        let mut values = lock(&self.values);
+        for value in told.drain(..) {
+            values.periods[0].add(value);
+            values.sum += value;
+            values.count += 1;
+        }
+    }
+
     fn render(&self, name: &str, text: &mut String) {
-        let Values { periods, sum, count } = lock(&self.values).clone();
+        let Values { periods, sum, count } = self.all_values().clone();
         let mut all = sketch();
         for period in periods.iter().filter(|period| period.count() > 0) {
             // Only sketches of other settings are refused.
@@ -109,10 +131,14 @@ impl Series {
 
 impl HistogramFn for Series {
     fn record(&self, value: f64) {
-        let mut values = lock(&self.values);
-        values.periods[0].add(value);
-        values.sum += value;
-        values.count += 1;
+        static THREADS: AtomicUsize = AtomicUsize::new(0);
+        thread_local!(static LANE: usize = THREADS.fetch_add(1, Ordering::Relaxed) % LANES);
+        let [first, ..] = &self.lanes;
+        let mut told = lock(&self.lanes.get(LANE.with(usize::clone)).unwrap_or(first).0);
+        told.push(value);
+        if told.len() >= TOLD_MAX {
+            self.sort_in(&mut told);
+        }
     }
 }
 
@@ -150,7 +176,7 @@ impl Recorder for Events {
         let family = summaries.entry(sanitize_metric_name(key.name())).or_default();
         let series = family.series.entry(labels.to_strings().collect()).or_insert_with(|| {
             let values = Values { periods: std::array::from_fn(|_| sketch()), sum: 0.0, count: 0 };
-            Arc::new(Series { labels, values: Mutex::new(values) })
+            Arc::new(Series { labels, values: Mutex::new(values), lanes: Default::default() })
         });
         Histogram::from_arc(Arc::clone(series))
     }
@@ -175,6 +201,12 @@ const QUANTILES: [f64; 5] = [0.0, 0.5, 0.9, 0.99, 1.0];
 const PERIOD: Duration = Duration::from_secs(20);
 
 const PERIODS: usize = 3;
+
+/// More threads than these share them.
+const LANES: usize = 8;
+
+/// In one lane.
+const TOLD_MAX: usize = 32;
 
 #[cfg(test)]
 mod tests;

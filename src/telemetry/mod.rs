@@ -11,6 +11,7 @@ pub mod trace;
 
 pub use names::{Kind, METRICS, Metric};
 
+use std::borrow::Cow;
 use std::sync::{Arc, Mutex, OnceLock, PoisonError};
 use std::time::Duration;
 
@@ -33,8 +34,8 @@ impl Summary {
     }
 
     /// Until the end of what this returns.
-    pub fn time(&self) -> Timed {
-        Timed::begin(self.handle().clone())
+    pub fn time(&'static self) -> Timed {
+        Timed { summary: Cow::Borrowed(self.handle()), begun: tokio::time::Instant::now() }
     }
 
     pub fn record(&self, value: f64) {
@@ -48,13 +49,13 @@ impl Summary {
 
 /// Tells a summary how long it has lived.
 pub struct Timed {
-    summary: metrics::Histogram,
+    summary: Cow<'static, metrics::Histogram>,
     begun: tokio::time::Instant,
 }
 
 impl Timed {
     pub fn begin(summary: metrics::Histogram) -> Self {
-        Self { summary, begun: tokio::time::Instant::now() }
+        Self { summary: Cow::Owned(summary), begun: tokio::time::Instant::now() }
     }
 }
 

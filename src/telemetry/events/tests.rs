@@ -45,3 +45,28 @@ fn names_that_are_written_alike_are_one_series() {
     record(&events, "a.b", &[1.0]);
     assert_eq!(sample(&events, "a_b_count"), 2.0);
 }
+
+#[test]
+fn what_any_thread_has_told_counts_and_little_of_it_waits() {
+    let (events, each) = (events(), TOLD_MAX * 3 + 1);
+    std::thread::scope(|threads| {
+        for _ in 0..LANES + 1 {
+            threads.spawn(|| record(&events, "a", &vec![2.0; each]));
+        }
+    });
+    let series = lock(&events.summaries)["a"].series.values().next().unwrap().clone();
+    assert!(series.lanes.iter().all(|lane| lock(&lane.0).len() < TOLD_MAX));
+    let all = f64::from(u32::try_from(each * (LANES + 1)).unwrap());
+    assert_eq!((sample(&events, "a_count"), sample(&events, "a_sum")), (all, all * 2.0));
+}
+
+#[test]
+fn what_waits_belongs_to_the_period_in_which_it_was_told() {
+    let (events, mut now) = (events(), Instant::now());
+    record(&events, "a", &[8.0]);
+    for _ in 0..PERIODS {
+        now += PERIOD;
+        events.upkeep(now);
+    }
+    assert_eq!((sample(&events, "a{quantile=\"1\"}"), sample(&events, "a_count")), (0.0, 1.0));
+}
