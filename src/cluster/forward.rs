@@ -12,9 +12,9 @@ use crate::proto::forward as proto;
 use crate::proto::forward::Operation as EncodedOperation;
 use crate::record::{Numbers, OriginId, RequestId};
 use crate::request::wire::{
-    Malformed, decode_error, decode_forwarded, encode_error, encode_reply, json, parse,
+    Malformed, decode_error, decode_forwarded, encode_error, encode_reply, parse,
 };
-use crate::request::{Error, Operation, Reply, Request};
+use crate::request::{Error, Operation, Reply, Request, json};
 use crate::secret::Secret;
 
 /// A request that another node sends on.
@@ -102,7 +102,7 @@ pub(super) fn encode(forwarded: &Forwarded) -> proto::Request {
         operation: encode_operation(request.operation).into(),
         namespace: request.namespace.clone(),
         path: request.path.clone(),
-        parameters: json(&request.params),
+        parameters: json::of_object(&request.params).into(),
         token: request.token.as_ref().map(|token| token.expose().clone()),
         wrap_ttl_milliseconds: request.wrap_ttl.map(milliseconds),
         remote: request.remote.map(|remote| remote.to_string()),

@@ -3,11 +3,12 @@
 
 use serde::Serialize;
 
+use super::json;
 use super::reply::{Auth, Body, Reply, WrapInfo};
 
 /// As JSON. A body that stands outside the envelope is left out.
 pub fn envelope(reply: &Reply, request_id: &str) -> Vec<u8> {
-    let mut text = Vec::with_capacity(USUAL_BYTES);
+    let mut text = Vec::with_capacity(room_for(reply));
     let lease = reply.lease.as_deref();
     let mut object = Object::begin(&mut text);
     object.add("request_id", request_id);
@@ -15,7 +16,7 @@ pub fn envelope(reply: &Reply, request_id: &str) -> Vec<u8> {
     object.add("renewable", lease.is_some_and(|lease| lease.renewable));
     object.add("lease_duration", lease.map_or(0, |lease| lease.ttl.as_secs()));
     match &reply.body {
-        Body::Data(data) => object.add("data", data),
+        Body::Data(data) => json::write_object(object.member("data"), data),
         Body::Forwarded(data) => object.member("data").extend_from_slice(data),
         Body::Empty | Body::Bare(_) | Body::Raw(_) => object.add("data", NULL),
     }
@@ -25,6 +26,16 @@ pub fn envelope(reply: &Reply, request_id: &str) -> Vec<u8> {
     object.add("mount_type", &reply.mount_type);
     object.end();
     text
+}
+
+/// Bytes that most take at most: each time that a buffer grows it is copied, and the old one wiped.
+fn room_for(reply: &Reply) -> usize {
+    let data = match &reply.body {
+        Body::Data(data) => json::room_for_object(data),
+        Body::Forwarded(data) => data.len(),
+        Body::Empty | Body::Bare(_) | Body::Raw(_) => 0,
+    };
+    ENVELOPE_BYTES + data + if reply.auth.is_some() { AUTH_BYTES } else { 0 }
 }
 
 fn auth(object: &mut Object<'_>, auth: &Auth) {
@@ -101,5 +112,5 @@ impl<'t> Object<'t> {
 
 const NULL: Option<bool> = None;
 
-/// Most answers fit: each time that a buffer grows it is copied, and the old one wiped.
-const USUAL_BYTES: usize = 2048;
+const ENVELOPE_BYTES: usize = 320;
+const AUTH_BYTES: usize = 512;

@@ -3,6 +3,7 @@
 mod envelope;
 mod error;
 mod identity;
+pub mod json;
 mod lease;
 mod outside;
 mod reply;

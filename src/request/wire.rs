@@ -4,12 +4,10 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use bytes::Bytes;
 use prost::Message as _;
-use serde::Serialize;
 use serde::de::DeserializeOwned;
 
-use super::{Auth, Body, Error, Lease, RawBody, Reply, Then, TokenType, WrapInfo};
+use super::{Auth, Body, Error, Lease, RawBody, Reply, Then, TokenType, WrapInfo, json};
 use crate::clock::Timestamp;
 use crate::proto::forward as proto;
 use crate::proto::forward::Kind;
@@ -23,9 +21,9 @@ pub struct Malformed(pub &'static str);
 pub fn encode_reply(reply: &Reply) -> proto::Reply {
     let body = match &reply.body {
         Body::Empty => None,
-        Body::Data(data) => Some(EncodedBody::Data(json(data))),
+        Body::Data(data) => Some(EncodedBody::Data(json::of_object(data).into())),
         Body::Forwarded(data) => Some(EncodedBody::Data(data.clone())),
-        Body::Bare(value) => Some(EncodedBody::Bare(json(value))),
+        Body::Bare(value) => Some(EncodedBody::Bare(json::of_value(value).into())),
         Body::Raw(RawBody { content_type, bytes }) => {
             let (content_type, bytes) = (content_type.clone(), bytes.clone());
             Some(EncodedBody::Raw(proto::RawBody { content_type, bytes }))
@@ -279,15 +277,6 @@ pub fn parse<T: DeserializeOwned>(bytes: &[u8]) -> Result<T, Malformed> {
     let value = T::deserialize(&mut reader).and_then(|value| reader.end().map(|()| value));
     value.map_err(|_| Malformed("JSON"))
 }
-
-/// Maps and values of JSON alone, which never fail.
-pub fn json(value: &impl Serialize) -> Bytes {
-    let mut bytes = Vec::with_capacity(USUAL_BYTES);
-    serde_json::to_writer(&mut bytes, value).map(|()| bytes.into()).unwrap_or_default()
-}
-
-/// A secret of a kilobyte fits: each time that a buffer grows it is copied, and the old one wiped.
-const USUAL_BYTES: usize = 2048;
 
 fn pairs(map: &BTreeMap<String, String>) -> Vec<proto::Pair> {
     let pair = |(name, value): (&String, &String)| proto::Pair {

@@ -9,7 +9,7 @@ use super::config::Config;
 use super::rotation::Rotation;
 use crate::clock::Timestamp;
 use crate::key::{VERSIONS, cohort_at, join_cohort};
-use crate::request::{Error, Params};
+use crate::request::{Error, Params, json};
 use crate::rng::Rng;
 use crate::txn::{Scope, is_default};
 
@@ -164,7 +164,7 @@ impl Secret {
         // What a transaction has seen, no node looks up again. It changes with the secret's own record
         // alone, so that nothing more can conflict.
         mount.exists(&key)?;
-        mount.put(&key, data)?;
+        mount.put_bytes(&key, crate::secret::Secret::new(json::of_value(data)))?;
         let kept = config.versions_max(self.max_versions);
         if number - self.oldest_version >= kept {
             self.oldest_version = number - kept + 1;
@@ -277,7 +277,9 @@ impl Secret {
         let has_cohort = self.cohorts_from.is_some_and(|first| first <= number);
         let version = self.versions.get(&number).filter(|_| has_cohort);
         let cohort = version.map(|version| cohort_at(version.created));
-        join_cohort(format!("{VERSIONS}{}.{number}", self.id), cohort.as_deref())
+        let mut key = String::with_capacity(VERSION_KEY_BYTES);
+        key.extend([VERSIONS, &self.id, ".", &number.to_string()]);
+        join_cohort(key, cohort.as_deref())
     }
 }
 
@@ -314,6 +316,9 @@ fn metadata_key(path: &str) -> String {
 
 /// The directory of all secrets' records.
 pub(in crate::engines::kv) const METADATA: &str = "metadata/";
+
+/// Room for the longest.
+const VERSION_KEY_BYTES: usize = 64;
 
 /// 119 bits: two secrets never draw the same.
 pub(super) const ID_LENGTH: usize = 20;

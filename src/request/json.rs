@@ -1,0 +1,91 @@
+//! Values written as JSON, to the byte as `serde_json` does.
+//!
+//! That looks at each byte of a text by itself, which was a tenth of the instructions of a read. Most texts
+//! need no escape, and that can be found out for many bytes at once; the others are left to it.
+
+use serde_json::Value;
+
+use super::Params;
+
+pub fn of_value(value: &Value) -> Vec<u8> {
+    let mut json = Vec::with_capacity(room_for_value(value));
+    write_value(&mut json, value);
+    json
+}
+
+pub fn of_object(members: &Params) -> Vec<u8> {
+    let mut json = Vec::with_capacity(room_for_object(members));
+    write_object(&mut json, members);
+    json
+}
+
+/// Bytes that it takes at most, escapes aside. A buffer that grows is copied, and one that is too
+/// large is wiped whole.
+pub fn room_for_object(members: &Params) -> usize {
+    let member = |(name, value): (&String, &Value)| name.len() + 4 + room_for_value(value);
+    2 + members.iter().map(member).sum::<usize>()
+}
+
+fn room_for_value(value: &Value) -> usize {
+    match value {
+        Value::Object(members) => room_for_object(members),
+        Value::Array(values) => 2 + values.len() + values.iter().map(room_for_value).sum::<usize>(),
+        Value::String(text) => 2 + text.len(),
+        Value::Number(number) => number.as_str().len(),
+        Value::Null | Value::Bool(_) => "false".len(),
+    }
+}
+
+/// Appends it.
+pub fn write_object(json: &mut Vec<u8>, members: &Params) {
+    json.push(b'{');
+    for (number, (name, value)) in members.iter().enumerate() {
+        if number > 0 {
+            json.push(b',');
+        }
+        write_text(json, name);
+        json.push(b':');
+        write_value(json, value);
+    }
+    json.push(b'}');
+}
+
+fn write_value(json: &mut Vec<u8>, value: &Value) {
+    match value {
+        Value::Object(members) => write_object(json, members),
+        Value::Array(values) => {
+            json.push(b'[');
+            for (number, value) in values.iter().enumerate() {
+                if number > 0 {
+                    json.push(b',');
+                }
+                write_value(json, value);
+            }
+            json.push(b']');
+        }
+        Value::String(text) => write_text(json, text),
+        // Memory takes whatever is written.
+        Value::Null | Value::Bool(_) | Value::Number(_) => drop(serde_json::to_writer(json, value)),
+    }
+}
+
+fn write_text(json: &mut Vec<u8>, text: &str) {
+    if needs_escape(text) {
+        return drop(serde_json::to_writer(json, text));
+    }
+    json.push(b'"');
+    json.extend_from_slice(text.as_bytes());
+    json.push(b'"');
+}
+
+/// RFC 8259, section 7. It does not stop at the first, so that the compiler takes many bytes at once.
+fn needs_escape(text: &str) -> bool {
+    let mut found = false;
+    for byte in text.as_bytes() {
+        found |= (*byte < b' ') | (*byte == b'"') | (*byte == b'\\');
+    }
+    found
+}
+
+#[cfg(test)]
+mod tests;
