@@ -1,6 +1,8 @@
 //! The plain name of a stored value. Ends at the barrier: below it a key is 32 hashed bytes.
 
 use std::fmt;
+use std::hash::{BuildHasher as _, Hash, Hasher, RandomState};
+use std::sync::LazyLock;
 
 use crate::clock::Timestamp;
 use crate::rng::BASE62;
@@ -8,18 +10,24 @@ use crate::rng::BASE62;
 /// An absolute storage key: a namespace, then a path in it.
 ///
 /// The directory is what stands before the last `/`, that one included, and may be empty.
-#[derive(Clone, Eq, Hash, Ord, PartialEq, PartialOrd)]
+#[derive(Clone, Eq, Ord, PartialEq, PartialOrd)]
 pub struct Key {
     path: String,
     directory_length: usize,
+    hash: u64,
 }
 
 impl Key {
     pub fn new(path: String) -> Self {
         // A directory's marker is named `name/` in its parent.
         let stem = path.strip_suffix('/').unwrap_or(&path);
-        let directory_length = stem.rfind('/').map_or(0, |slash| slash + 1);
-        Self { path, directory_length }
+        let directory_length = memchr::memrchr(b'/', stem.as_bytes()).map_or(0, |slash| slash + 1);
+        Self { hash: hash_in_memory(&path), path, directory_length }
+    }
+
+    /// [`hash_in_memory`] of the path, computed once: a request looks for each key in several tables.
+    pub fn hash_in_memory(&self) -> u64 {
+        self.hash
     }
 
     pub fn path(&self) -> &str {
@@ -58,6 +66,18 @@ impl Key {
     pub fn marker(&self) -> Option<Self> {
         (self.directory_length > 0).then(|| Self::new(self.directory().to_owned()))
     }
+}
+
+impl Hash for Key {
+    fn hash<H: Hasher>(&self, state: &mut H) {
+        state.write_u64(self.hash);
+    }
+}
+
+/// For tables in memory. Clients choose names, and cannot know their hashes: each process has others.
+pub fn hash_in_memory(name: &str) -> u64 {
+    static HASHES: LazyLock<RandomState> = LazyLock::new(RandomState::new);
+    HASHES.hash_one(name)
 }
 
 /// A path names secrets and people: it is shown in no log.

@@ -121,16 +121,16 @@ impl<'s, 't> PolicyStore<'s, 't> {
                 found.push((name.as_str(), parsed));
             }
         }
-        let home = self.scope.home().to_owned();
+        let home = self.scope.home();
         let depends = found.iter().any(|(_, parsed)| parsed.1.templated);
         let identity = identity.filter(|_| depends);
-        if let Some(acl) = cache.and_then(|cache| cache.get(&home, &found, identity, now)) {
+        if let Some(acl) = cache.and_then(|cache| cache.get(home, &found, identity, now)) {
             return Ok(acl);
         }
         let named: Vec<Policy> = found.iter().map(|(name, parsed)| parsed.named(name)).collect();
         let acl = Arc::new(Acl::compile(&named, identity.map(Arc::as_ref), now));
         if let Some(cache) = cache {
-            cache.insert(&home, found, identity, acl.clone());
+            cache.insert(home, found, identity, acl.clone());
         }
         Ok(acl)
     }
@@ -205,9 +205,9 @@ struct Sets {
     last_victim: Option<SetKey>,
 }
 
-/// The namespace's home (empty: of several, whose homes are in the names), the names, and the id of the identity: empty where no template asks for
-/// one, or there is none.
-type SetKey = (String, Vec<String>, String);
+/// The namespace's home (empty: of several, whose homes are in the names), the id of the identity (empty where no template asks for
+/// one, or there is none) and the names, a line each. Sets that are written alike take each other's place, and no more.
+type SetKey = String;
 
 struct Compiled {
     of: Vec<Arc<Parsed>>,
@@ -275,8 +275,11 @@ impl Sets {
 }
 
 fn set_key(home: &str, found: &[(&str, Arc<Parsed>)], identity: Option<&Arc<Identity>>) -> SetKey {
-    let names = found.iter().map(|(name, _)| (*name).to_owned()).collect();
-    (home.to_owned(), names, identity.map(|identity| identity.id.clone()).unwrap_or_default())
+    let id = identity.map_or("", |identity| &identity.id);
+    let lines = [home, id].into_iter().chain(found.iter().map(|(name, _)| *name));
+    let mut key = String::with_capacity(lines.clone().map(|line| line.len() + 1).sum());
+    key.extend(lines.flat_map(|line| [line, "\n"]));
+    key
 }
 
 /// A policy's name may hold slashes; a record's may not.

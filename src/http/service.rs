@@ -294,13 +294,12 @@ impl Service {
         let mut response = Response::new(body);
         *response.status_mut() = encoded.status;
         let headers = response.headers_mut();
-        headers.insert(header::CACHE_CONTROL, HeaderValue::from_static("no-store"));
-        for (name, value) in self.settings.response_headers.of(encoded.status) {
-            headers.insert(name.clone(), value.clone());
+        // The answer's own stand; of the listener's, the later ones.
+        *headers = encoded.headers;
+        for (name, value) in self.settings.response_headers.of(encoded.status).rev() {
+            headers.entry(name).or_insert_with(|| value.clone());
         }
-        for (name, value) in &encoded.headers {
-            headers.insert(name.clone(), value.clone());
-        }
+        headers.entry(header::CACHE_CONTROL).or_insert(HeaderValue::from_static("no-store"));
         if form.is_http2 {
             headers.remove(header::CONNECTION);
         }

@@ -266,7 +266,7 @@ impl ResponseHeaders {
     pub(super) fn of(
         &self,
         status: StatusCode,
-    ) -> impl Iterator<Item = &(HeaderName, HeaderValue)> {
+    ) -> impl DoubleEndedIterator<Item = &(HeaderName, HeaderValue)> {
         let class = self.classes.get(&(status.as_u16() / 100)).into_iter().flatten();
         let exact = self.statuses.get(&status.as_u16()).into_iter().flatten();
         self.always.iter().chain(class).chain(exact)

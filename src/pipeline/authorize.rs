@@ -68,7 +68,7 @@ impl Pipeline {
             return Ok(Verdict::denied(verdict.spent));
         };
         drop(fetched);
-        let path = format!("{}{}", request.namespace, request.path);
+        let path = [request.namespace.as_str(), &request.path].concat();
         let path = path.strip_prefix(base.as_str()).unwrap_or_default();
         // What a token may do to itself it may do wherever it is good, as in OpenBao.
         let from_above =

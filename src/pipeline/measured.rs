@@ -156,7 +156,7 @@ impl Measured {
             return;
         };
         let namespace = known.namespace.as_ref().map_or("", |of| of.path.as_str());
-        let key = (known.operation, format!("{namespace}{}", mount.api_path()));
+        let key = (known.operation, [namespace, &mount.api_path()].concat());
         let mut routes = self.routes.lock().unwrap_or_else(PoisonError::into_inner);
         if let Some(route) = routes.get(&key) {
             route.record(milliseconds(time));

@@ -118,7 +118,8 @@ impl Seen {
 /// For a client that wants to find, through whichever node, what it has seen through this one.
 pub(super) fn index_header(consensus: &dyn Consensus) -> Option<(String, String)> {
     let (index, cluster) = consensus.seen()?;
-    Some((INDEX.to_owned(), STANDARD.encode(format!("v1:{cluster}:{index}:0:"))))
+    let seen = ["v1:", &cluster, ":", &index.to_string(), ":0:"].concat();
+    Some((INDEX.to_owned(), STANDARD.encode(seen)))
 }
 
 const INDEX: &str = "x-vault-index";

@@ -17,6 +17,8 @@ struct Records {
     by_key: LruCache<Key, Parsed, RandomState>,
     /// What all of these take.
     parsed_bytes: usize,
+    /// How many were ever put in.
+    inserted: u64,
     by_directory: LruCache<String, (Revision, Arc<[String]>), RandomState>,
     /// What the names of all directories take.
     names_bytes: usize,
@@ -27,6 +29,8 @@ struct Records {
 struct Parsed {
     revision: Revision,
     value: Cached,
+    /// [`Records::inserted`] when it was last moved to the front.
+    promoted: u64,
     /// In memory, roughly.
     bytes: usize,
 }
@@ -51,8 +55,16 @@ impl RecordCache {
     ) -> Option<Arc<T>> {
         let value = {
             let mut records = self.lock();
-            let parsed = records.by_key.get(key)?;
-            (parsed.revision == revision).then(|| parsed.value.clone())?
+            let inserted = records.inserted;
+            let parsed =
+                records.by_key.peek_mut(key).filter(|parsed| parsed.revision == revision)?;
+            let value = parsed.value.clone();
+            // Only newcomers push others out. To move what all threads ask for is slow for each.
+            if parsed.promoted != inserted {
+                parsed.promoted = inserted;
+                records.by_key.promote(key);
+            }
+            value
         };
         value.downcast().ok()
     }
@@ -72,7 +84,9 @@ impl RecordCache {
             return;
         }
         records.parsed_bytes += bytes;
-        let replaced = records.by_key.put(key, Parsed { revision, value, bytes });
+        records.inserted += 1;
+        let promoted = records.inserted;
+        let replaced = records.by_key.put(key, Parsed { revision, value, promoted, bytes });
         records.parsed_bytes -= replaced.map_or(0, |parsed| parsed.bytes);
         while records.parsed_bytes > PARSED_BYTES_MAX
             && let Some((_, oldest)) = records.by_key.pop_lru()
@@ -129,6 +143,7 @@ impl Default for Records {
             by_key: LruCache::unbounded_with_hasher(RandomState::new()),
             by_directory: LruCache::unbounded_with_hasher(RandomState::new()),
             parsed_bytes: 0,
+            inserted: 0,
             names_bytes: 0,
             generation: 0,
         }

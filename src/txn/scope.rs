@@ -392,8 +392,14 @@ pub struct Page {
 /// # Errors
 /// [`Error::BadRequest`], with the path.
 pub fn check_path(path: &str) -> Result<(), Error> {
-    let strange = |segment: &[u8]| matches!(segment, b"/" | b"." | b"./" | b".." | b"../");
-    if path.as_bytes().split_inclusive(|byte| *byte == b'/').any(strange) {
+    let bytes = path.as_bytes();
+    let is_strange = |from: usize| {
+        matches!(
+            bytes.get(from..),
+            Some([b'/', ..] | [b'.'] | [b'.', b'/', ..] | [b'.', b'.'] | [b'.', b'.', b'/', ..])
+        )
+    };
+    if is_strange(0) || memchr::memchr_iter(b'/', bytes).any(|slash| is_strange(slash + 1)) {
         return Err(Error::BadRequest(format!("path leaves its mount: {path:?}")));
     }
     Ok(())

@@ -17,7 +17,7 @@ impl TokenStore<'_, '_> {
         name: &str,
         then: impl FnOnce(&mut TokenStore<'_, '_>, &str) -> Result<R, Error>,
     ) -> Result<R, Error> {
-        match name.split_once(SEPARATOR) {
+        match split(name) {
             None => then(&mut TokenStore { scope: self.scope }, name),
             Some((bare, home)) => {
                 self.scope.core_of(home, |core| then(&mut TokenStore { scope: core }, bare))
@@ -51,7 +51,7 @@ impl TokenStore<'_, '_> {
 
 /// Of another namespace than the one that names it.
 pub(super) fn is_foreign(name: &str) -> bool {
-    name.contains(SEPARATOR)
+    split(name).is_some()
 }
 
 /// A bare name of the namespace `home`, as the namespace `from` names it.
@@ -61,12 +61,12 @@ pub fn seen_from(from: &str, home: &str, bare: &str) -> String {
 
 /// The home of a token, by its name as the namespace `from` names it.
 pub fn of_name(from: &str, name: &str) -> String {
-    name.split_once(SEPARATOR).map_or(from, |(_, home)| home).to_owned()
+    split(name).map_or(from, |(_, home)| home).to_owned()
 }
 
 /// What a token names, as whoever names that token would name it.
 pub fn below(token: &str, named: &str) -> String {
-    match token.split_once(SEPARATOR) {
+    match split(token) {
         Some((_, home)) if !named.is_empty() && !is_foreign(named) => {
             format!("{named}{SEPARATOR}{home}")
         }
@@ -102,6 +102,12 @@ pub(super) fn suffix(scope: &mut Scope<'_>) -> Result<String, Error> {
         return Ok(String::new());
     }
     Ok(format!(".{}", Own::of(scope)?.id))
+}
+
+/// The bare name and the home. Names are long, and each request parts several.
+fn split(name: &str) -> Option<(&str, &str)> {
+    let at = memchr::memchr(SEPARATOR as u8, name.as_bytes())?;
+    Some((name.get(..at)?, name.get(at + 1..)?))
 }
 
 const SEPARATOR: char = '@';

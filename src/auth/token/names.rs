@@ -29,7 +29,10 @@ pub fn storage_name(token: &Secret<String>) -> String {
     let token = token.expose();
     let own = token.strip_prefix(PREFIX).and_then(|rest| rest.split('.').next());
     let cohort = own.and_then(|own| own.get(DRAWN_LENGTH..));
-    join_cohort(["h", &hex(&sha256(&[token.as_bytes()]))].concat(), cohort)
+    let mut name = String::with_capacity(STORAGE_NAME_LENGTH);
+    name.push('h');
+    name.push_str(&hex(&sha256(&[token.as_bytes()])));
+    join_cohort(name, cohort)
 }
 
 /// Under which the accessor of the token of this storage name is stored.
@@ -42,6 +45,8 @@ pub(super) fn accessor_names(accessor: &str) -> [String; 2] {
     let cohort = accessor.get(ACCESSOR_LENGTH - COHORT_LENGTH..ACCESSOR_LENGTH);
     [join_cohort(accessor.to_owned(), cohort), accessor.to_owned()]
 }
+
+const STORAGE_NAME_LENGTH: usize = 1 + 64 + 1 + COHORT_LENGTH;
 
 const PREFIX: &str = "hvs.";
 
