@@ -4,7 +4,6 @@
 //! in the log: the caller commits what `rotate` returns before it uses it.
 
 mod content;
-mod macs;
 mod names;
 
 pub use content::UnwrapError;
@@ -17,13 +16,15 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use bytes::Bytes;
 
 use crate::clock::Timestamp;
-use crate::crypto::{HmacKey, Locked, LockedKey, aead_open, aead_seal, equal, hmac_sha256};
+use crate::crypto::{
+    HmacKey, Locked, LockedKey, MacError, aead_open, aead_seal, equal, gcm_siv_mac, hkdf_sha256,
+    hmac_sha256, verify_gcm_siv_mac,
+};
 use crate::key::Key;
 use crate::record::{Changes, Ciphertext, Directory, Revision, StoredDirectory, StoredKey};
 use crate::rng::Rng;
 use crate::secret::Secret;
-use macs::OwnMacs;
-use names::{Located, Names};
+use names::{Located, Name, Names};
 
 /// Immutable but for the counts of encryptions: a rotation makes another, which shares the keys
 /// of this one, as a clone does.
@@ -101,7 +102,7 @@ impl Keyring {
 
     /// Where all records of a directory are stored. `directory` is as in [`Key::directory`].
     pub fn stored_directory(&self, directory: &str) -> StoredDirectory {
-        self.locate_directory(directory).key
+        self.locate_directory(Name::new(directory)).key
     }
 
     /// What is kept of a directory, asked of the store only where it may have changed since it was
@@ -115,15 +116,16 @@ impl Keyring {
         changes: &Changes,
         look_up: impl FnOnce(&StoredDirectory) -> Result<Directory, E>,
     ) -> Result<Directory, E> {
-        let located = self.locate_directory(directory);
+        let name = Name::new(directory);
+        let located = self.locate_directory(name);
         let is_unchanged = Changes::is_directory_unchanged;
-        self.fixed.directories.see(directory, located, changes, is_unchanged, look_up)
+        self.fixed.directories.see(name, located, changes, is_unchanged, look_up)
     }
 
-    fn locate_directory(&self, directory: &str) -> Located<StoredDirectory, Directory> {
-        let hash = || self.path_hash(&[DIRECTORY_TAG, directory.as_bytes()]);
+    fn locate_directory(&self, name: Name<'_>) -> Located<StoredDirectory, Directory> {
+        let hash = || self.path_hash(&[DIRECTORY_TAG, name.text.as_bytes()]);
         let locate = || Located::new(StoredDirectory(hash()));
-        self.fixed.directories.get(directory, locate)
+        self.fixed.directories.get(name, locate)
     }
 
     pub fn stored_key(&self, key: &Key) -> StoredKey {
@@ -141,11 +143,11 @@ impl Keyring {
         look_up: impl FnOnce(&StoredKey) -> Result<Revision, E>,
     ) -> Result<Revision, E> {
         let located = self.locate(key);
-        self.fixed.records.see(key.path(), located, changes, Changes::is_unchanged, look_up)
+        self.fixed.records.see(Name::of(key), located, changes, Changes::is_unchanged, look_up)
     }
 
     fn locate(&self, key: &Key) -> Located<StoredKey, Revision> {
-        self.fixed.records.get(key.path(), || Located::new(self.hash_key(key)))
+        self.fixed.records.get(Name::of(key), || Located::new(self.hash_key(key)))
     }
 
     fn hash_key(&self, key: &Key) -> StoredKey {
@@ -159,7 +161,9 @@ impl Keyring {
             key.name().as_bytes(),
         ]);
         if let Some(cohort) = key.cohort() {
-            let shared = self.path_hash(&[COHORT_TAG, &directory.0, cohort.as_bytes()]);
+            let hash = || self.path_hash(&[COHORT_TAG, &directory.0, cohort.as_bytes()]);
+            let name = [key.directory(), cohort].concat();
+            let shared = self.fixed.cohorts.get(Name::new(&name), hash);
             record[..COHORT_BYTES].copy_from_slice(&shared[..COHORT_BYTES]);
         }
         let mut stored = [0; 32];
@@ -180,7 +184,7 @@ impl Keyring {
         plaintext: &[u8],
     ) -> Result<(StoredKey, Ciphertext), SealError> {
         // What is written without being read is seldom asked for soon: it takes no other's place.
-        let known = self.fixed.records.peek(key.path());
+        let known = self.fixed.records.peek(Name::of(key));
         let stored = known.map_or_else(|| self.hash_key(key), |located| located.key);
         let name = key.name().as_bytes();
         let length = u16::try_from(name.len()).map_err(|_| SealError::NameTooLong)?.to_be_bytes();
@@ -198,14 +202,14 @@ impl Keyring {
         stored: &StoredKey,
         value: &Ciphertext,
     ) -> Result<(String, Secret<Vec<u8>>), OpenError> {
-        let plaintext = self.open(&[], &stored.0, value)?;
+        let mut plaintext = self.open(&[], &stored.0, value)?;
         let (length, rest) =
             plaintext.expose().split_first_chunk::<2>().ok_or(OpenError::Tampered)?;
-        let (name, value) = rest
-            .split_at_checked(usize::from(u16::from_be_bytes(*length)))
-            .ok_or(OpenError::Tampered)?;
-        let name = std::str::from_utf8(name).map_err(|_| OpenError::Tampered)?;
-        Ok((name.to_owned(), Secret::new(value.to_vec())))
+        let name =
+            rest.get(..usize::from(u16::from_be_bytes(*length))).ok_or(OpenError::Tampered)?;
+        let name = std::str::from_utf8(name).map_err(|_| OpenError::Tampered)?.to_owned();
+        plaintext.cut_front(2 + name.len());
+        Ok((name, plaintext))
     }
 
     /// Seals what is not stored under a key of its own. It opens only with the same `context`,
@@ -251,20 +255,24 @@ impl Keyring {
 
     /// Shows that an encoded batch comes from a node that was unsealed. The key outlives
     /// rotations.
-    pub fn mac(&self, batch: &[u8]) -> [u8; 32] {
-        self.fixed.prepared.expose().batch_mac.sign(&[BATCH_TAG, batch])
+    pub fn mac(&self, batch: &[u8]) -> [u8; HMAC_BYTES] {
+        hmac_sha256(self.fixed.batch_mac.expose(), &[BATCH_TAG, batch])
     }
 
-    /// As [`Self::mac`], of a batch that this node is going to apply: [`Self::verify_mac`] then has less to do.
-    pub fn mac_of_own(&self, batch: &Bytes) -> [u8; 32] {
-        let mac = self.mac(batch);
-        self.fixed.own_macs.keep(batch, mac);
-        mac
+    /// As [`Self::mac`], of a packed entry: several times as quick.
+    ///
+    /// # Errors
+    /// Where memory is out.
+    pub fn packed_mac(&self, rng: &dyn Rng, batch: &[u8]) -> Result<Vec<u8>, MacError> {
+        gcm_siv_mac(&self.fixed.packed_mac, rng, batch)
     }
 
-    /// In a time that tells nothing of the right one.
+    /// Of either kind, which its length tells; in a time that tells nothing of the right one.
     pub fn verify_mac(&self, batch: &[u8], mac: &[u8]) -> bool {
-        self.fixed.own_macs.take(batch, mac) || equal(&self.mac(batch), mac)
+        match mac.len() {
+            HMAC_BYTES => equal(&self.mac(batch), mac),
+            _ => verify_gcm_siv_mac(&self.fixed.packed_mac, batch, mac),
+        }
     }
 
     /// Shows to the other end of a TLS connection that this end is unsealed. Role and ids keep it
@@ -312,7 +320,7 @@ impl Keyring {
     }
 
     fn path_hash(&self, parts: &[&[u8]]) -> [u8; 16] {
-        let hash = self.fixed.prepared.expose().path.sign(parts);
+        let hash = self.fixed.path_prepared.expose().sign(parts);
         let mut half = [0; 16];
         half.copy_from_slice(hash.split_at(16).0);
         half
@@ -427,28 +435,29 @@ struct FixedKeys {
     path: LockedKey,
     batch_mac: LockedKey,
     forward_proof: LockedKey,
-    prepared: Locked<Prepared>,
-    own_macs: OwnMacs,
+    /// Each request needs it several times.
+    path_prepared: Locked<HmacKey>,
+    /// Derived from `batch_mac`.
+    packed_mac: LockedKey,
     /// What `path` makes of names.
     directories: Names<Located<StoredDirectory, Directory>>,
     records: Names<Located<StoredKey, Revision>>,
-}
-
-/// Keys that each request needs several times, ready for use; in one page, as few may be locked.
-struct Prepared {
-    path: HmacKey,
-    batch_mac: HmacKey,
+    /// By directory and cohort: all records of a second have the same few.
+    cohorts: Names<[u8; 16]>,
 }
 
 impl FixedKeys {
     fn new(path: LockedKey, batch_mac: LockedKey, forward_proof: LockedKey) -> Self {
-        let (directories, records) = (Names::new(), Names::new());
-        let prepared = Locked::new(Prepared {
-            path: HmacKey::new(path.expose()),
-            batch_mac: HmacKey::new(batch_mac.expose()),
-        });
-        let own_macs = OwnMacs::new();
-        Self { path, batch_mac, forward_proof, prepared, own_macs, directories, records }
+        Self {
+            path_prepared: Locked::new(HmacKey::new(path.expose())),
+            packed_mac: hkdf_sha256(batch_mac.expose(), &[], PACKED_TAG),
+            path,
+            batch_mac,
+            forward_proof,
+            directories: Names::new(),
+            records: Names::new(),
+            cohorts: Names::new(),
+        }
     }
 }
 
@@ -461,6 +470,7 @@ fn header(term: u32) -> [u8; HEADER_BYTES] {
 
 const FIRST_TERM: u32 = 1;
 const VALUE_FORMAT: u8 = 1;
+const HMAC_BYTES: usize = 32;
 /// Format and term.
 const HEADER_BYTES: usize = 5;
 /// Of a record's 16; 96 bits of a keyed hash are left to tell a cohort's records apart.
@@ -473,6 +483,7 @@ const COHORT_TAG: &[u8] = b"strongroom cohort 1\0";
 const RESPONSE_TAG: &[u8] = b"strongroom response 1\0";
 const CHECKSUMS_TAG: &[u8] = b"strongroom backup 1\0";
 const BATCH_TAG: &[u8] = b"strongroom batch 1\0";
+const PACKED_TAG: &[u8] = b"strongroom packed batch 1\0";
 const FORWARD_TAG: &[u8] = b"strongroom forward proof 1\0";
 
 #[cfg(test)]

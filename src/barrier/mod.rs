@@ -7,6 +7,7 @@ mod snapshot;
 pub use keyring::{DataKey, Keyring, OpenError, ProofRole, SealError, UnwrapError};
 pub use past::{Past, PastFacts, Pasts};
 
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, PoisonError, RwLock};
 use std::time::Duration;
 
@@ -14,13 +15,15 @@ use bytes::Bytes;
 use tokio::time::Instant;
 
 use crate::clock::Timestamp;
-use crate::crypto::NONCE_BYTES;
+use crate::crypto::{NONCE_BYTES, sha256};
 use crate::log::Point;
 use crate::record::{
-    Ciphertext, Header, Numbers, RequestId, Restore, SealedBatch, Write as SealedWrite,
+    Ciphertext, Header, LEVEL_OF_PACKED_ENTRIES, Numbers, RequestId, Restore, SealedBatch,
+    Write as SealedWrite, feature_level,
 };
 use crate::request::Error;
 use crate::rng::{DrawnAhead, Rng};
+use crate::secret::Secret;
 use crate::telemetry::Summary;
 use crate::txn::{Batch, RecordCache, Txn, Write};
 use snapshot::Opened;
@@ -31,10 +34,16 @@ use snapshot::Opened;
 pub struct Repeat {
     pub request: Option<RequestId>,
     pub step: u32,
-    /// By [`Keyring::seal_response`].
-    pub response: Option<Ciphertext>,
+    pub response: Option<Response>,
     /// Requests of the same origin that are answered.
     pub finished: Vec<Numbers>,
+}
+
+/// What a request was answered, for [`Barrier::open_response`].
+pub struct Response {
+    /// All of the request, which is not kept: the response opens for the very same alone.
+    pub request: Secret<Vec<u8>>,
+    pub plain: Secret<Vec<u8>>,
 }
 
 /// Sealed, it has no keys; unsealed, it turns transactions into log entries and back.
@@ -44,6 +53,8 @@ pub struct Barrier {
     closed: Mutex<Instant>,
     cache: Arc<RecordCache>,
     rng: Arc<dyn Rng>,
+    /// All members read packed entries, as a transaction has found. That never ends.
+    packs: AtomicBool,
 }
 
 static DELETE: Summary = Summary::new("barrier.delete");
@@ -55,7 +66,8 @@ impl Barrier {
     /// Sealed.
     pub fn new(rng: Arc<dyn Rng>) -> Self {
         let closed = Mutex::new(Instant::now());
-        Self { keyring: RwLock::new(None), closed, cache: Arc::default(), rng }
+        let packs = AtomicBool::new(false);
+        Self { keyring: RwLock::new(None), closed, cache: Arc::default(), rng, packs }
     }
 
     pub fn is_sealed(&self) -> bool {
@@ -112,6 +124,12 @@ impl Barrier {
     pub fn begin(&self, point: Point, now: Timestamp) -> Result<Txn, Error> {
         let keyring = self.keyring()?;
         let time = point.view.time().map_err(Error::internal)?.max(now);
+        if !self.packs.load(Ordering::Relaxed)
+            && feature_level(point.view.as_ref()).map_err(Error::internal)?
+                >= LEVEL_OF_PACKED_ENTRIES
+        {
+            self.packs.store(true, Ordering::Relaxed);
+        }
         let snapshot = Box::new(Opened::new(keyring, point.view));
         Ok(Txn::new(snapshot, self.cache.clone(), point.leadership, time))
     }
@@ -131,7 +149,10 @@ impl Barrier {
         let (reads, directories, occupied) =
             (reads.collect(), directories.collect(), occupied.collect());
         let puts = batch.writes.values().filter(|write| matches!(write, Write::Put(_)));
-        let nonces = DrawnAhead::new(self.rng.as_ref(), puts.count() * NONCE_BYTES);
+        // One more for the response, and one for the MAC.
+        let nonces = DrawnAhead::new(self.rng.as_ref(), (puts.count() + 2) * NONCE_BYTES);
+        let packs = self.packs.load(Ordering::Relaxed);
+        let response = repeat.response.map(|response| response.seal(&keyring, &nonces, packs));
         let mut writes = Vec::with_capacity(batch.writes.len());
         for (key, write) in &batch.writes {
             writes.push(match write {
@@ -163,12 +184,29 @@ impl Barrier {
             writes,
             system_reads: batch.system_reads.into_iter().collect(),
             system_writes: batch.system_writes.into_iter().collect(),
-            response: repeat.response,
+            response: response.transpose().map_err(Error::internal)?,
             restore: None,
         };
-        let encoded = sealed.encode();
-        let mac = Bytes::copy_from_slice(&keyring.mac_of_own(&encoded));
-        Ok(SealedBatch::entry(sealed.version(), encoded, mac))
+        if !packs {
+            return Ok(unpacked_entry(&keyring, &sealed));
+        }
+        let encoded = sealed.encode_packed();
+        let mac = keyring.packed_mac(&nonces, &encoded).map_err(Error::internal)?;
+        Ok(SealedBatch::entry(SealedBatch::VERSION_PACKED, encoded, mac.into()))
+    }
+
+    /// What an entry has kept as its [`Response`]; `None` where that was of another request.
+    ///
+    /// # Errors
+    /// [`Error::Sealed`].
+    pub fn open_response(
+        &self,
+        request: &Secret<Vec<u8>>,
+        sealed: &Ciphertext,
+    ) -> Result<Option<Secret<Vec<u8>>>, Error> {
+        let (keyring, request) = (self.keyring()?, request.expose());
+        let opened = keyring.open_response(request, sealed);
+        Ok(opened.or_else(|_| keyring.open_response(&sha256(&[request]), sealed)).ok())
     }
 
     /// One log entry with a step of a restore, which whoever applies it can tell from a forged one.
@@ -203,12 +241,31 @@ impl Barrier {
             response: None,
             restore: Some(restore),
         };
-        let encoded = sealed.encode();
-        let mac = Bytes::copy_from_slice(&keyring.mac(&encoded));
-        Ok(SealedBatch::entry(sealed.version(), encoded, mac))
+        Ok(unpacked_entry(&keyring, &sealed))
     }
 
     fn read(&self) -> std::sync::RwLockReadGuard<'_, Option<Arc<Keyring>>> {
         self.keyring.read().unwrap_or_else(PoisonError::into_inner)
     }
 }
+
+impl Response {
+    /// Programs that read no packed entries know a request by its hash, which takes longer than all else.
+    fn seal(&self, keyring: &Keyring, rng: &dyn Rng, packs: bool) -> Result<Ciphertext, SealError> {
+        let (request, plain) = (self.request.expose(), self.plain.expose());
+        if packs {
+            keyring.seal_response(rng, request, plain)
+        } else {
+            keyring.seal_response(rng, &sha256(&[request]), plain)
+        }
+    }
+}
+
+fn unpacked_entry(keyring: &Keyring, sealed: &SealedBatch) -> Bytes {
+    let encoded = sealed.encode();
+    let mac = Bytes::copy_from_slice(&keyring.mac(&encoded));
+    SealedBatch::entry(sealed.version(), encoded, mac)
+}
+
+#[cfg(test)]
+mod tests;

@@ -8,47 +8,11 @@ use super::memory::LockedKey;
 
 /// SHA-256 of the parts, one after the other.
 pub fn sha256(parts: &[&[u8]]) -> [u8; 32] {
-    let mut hash = Sha256Writer::default();
+    let mut hash = digest::Context::new(&digest::SHA256);
     for part in parts {
         hash.update(part);
     }
-    hash.finish()
-}
-
-/// SHA-256 of what comes in pieces, and of JSON without writing it down first.
-pub struct Sha256Writer(digest::Context);
-
-impl Default for Sha256Writer {
-    fn default() -> Self {
-        Self(digest::Context::new(&digest::SHA256))
-    }
-}
-
-impl Sha256Writer {
-    pub fn update(&mut self, part: &[u8]) {
-        self.0.update(part);
-    }
-
-    /// In its shortest form; what is equal and in the same order is hashed alike.
-    pub fn json(&mut self, value: &impl serde::Serialize) {
-        // Hashing never fails, and neither does writing what was read as JSON.
-        drop(serde_json::to_writer(self, value));
-    }
-
-    pub fn finish(self) -> [u8; 32] {
-        whole(self.0.finish().as_ref())
-    }
-}
-
-impl std::io::Write for Sha256Writer {
-    fn write(&mut self, part: &[u8]) -> std::io::Result<usize> {
-        self.update(part);
-        Ok(part.len())
-    }
-
-    fn flush(&mut self) -> std::io::Result<()> {
-        Ok(())
-    }
+    whole(hash.finish().as_ref())
 }
 
 /// HMAC-SHA256 of the parts, one after the other: whoever passes several of variable length says

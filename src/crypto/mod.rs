@@ -1,4 +1,4 @@
-//! The only door to cryptographic primitives: AES-256-GCM, SHA-256, HMAC, HKDF, signatures,
+//! The only door to cryptographic primitives: AES-256-GCM and GCM-SIV, SHA-256, HMAC, HKDF, signatures,
 //! hashes of passwords, encryption for OpenPGP keys, comparison in constant time, and memory that is never written to disk.
 //!
 //! **Invariant:** no other module names a cipher or a hash, but for TLS and the engines whose
@@ -7,6 +7,7 @@
 mod aead;
 mod digest;
 mod hash;
+mod mac;
 mod memory;
 mod password;
 mod pgp;
@@ -15,7 +16,8 @@ mod verification;
 
 pub use aead::{AeadError, NONCE_BYTES, TAG_BYTES, aead_open, aead_seal};
 pub use digest::Algorithm;
-pub use hash::{HmacKey, Sha256Writer, equal, hkdf_sha256, hmac_sha256, sha256};
+pub use hash::{HmacKey, equal, hkdf_sha256, hmac_sha256, sha256};
+pub use mac::{MacError, gcm_siv_mac, verify_gcm_siv_mac};
 pub use memory::{Locked, LockedKey, memory_is_locked, protect_process_memory};
 pub use password::{NOBODY, hash_password, is_outdated, is_password_hash, verify_password};
 pub use pgp::{PgpError, PgpKey};

@@ -444,7 +444,7 @@ impl Pipeline {
         if self.has_no_room(request, known)? {
             return Ok(Commit::NoRoom);
         }
-        let repeat = self.repeat(request, step, outcome)?;
+        let repeat = self.repeat(request, step, outcome);
         let finished = repeat.finished.clone();
         let proposed = async {
             let entry = self.barrier.seal(batch, repeat)?;

@@ -15,12 +15,12 @@ use tokio::time::Instant;
 use super::locks::{Lock, Locks};
 use super::{Attempt, Commit, Known, Pipeline, log_error};
 use crate::audit::Side;
-use crate::barrier::Repeat;
+use crate::barrier::{Repeat, Response};
 use crate::clock::Timestamp;
-use crate::crypto::Sha256Writer;
 use crate::record::{Contested, NumberSet, Numbers, OriginId, Remembered, RequestId, View};
 use crate::request::wire::{decode_outcome, encode_outcome};
-use crate::request::{Error, Reply, Request};
+use crate::request::{Error, Reply, Request, json};
+use crate::secret::Secret;
 use crate::txn::Txn;
 
 /// Part of a request that takes effect by itself.
@@ -222,8 +222,8 @@ impl Pipeline {
         };
         let Some(response) = response else { return Ok(Some(Err(Error::Unresolved))) };
         // Whoever leads next can open it.
-        let keyring = self.barrier.keyring().map_err(Error::once_begun)?;
-        let Ok(opened) = keyring.open_response(&context(request, id), &response) else {
+        let opened = self.barrier.open_response(&context(request, id), &response);
+        let Some(opened) = opened.map_err(Error::once_begun)? else {
             return Ok(Some(Err(Error::bad_request(OTHER_REQUEST))));
         };
         Ok(Some(match decode_outcome(opened.expose()).map_err(Error::internal)? {
@@ -262,20 +262,13 @@ impl Pipeline {
         request: &Request,
         step: Step,
         outcome: Option<&Result<Reply, Error>>,
-    ) -> Result<Repeat, Error> {
-        let Some(id) = request.known_as else { return Ok(Repeat::default()) };
-        let mut response = None;
-        if let Some(outcome) = outcome {
-            let plain = encode_outcome(outcome);
-            if plain.len() <= RESPONSE_BYTES_MAX {
-                let keyring = self.barrier.keyring()?;
-                let context = context(request, &id);
-                let sealed = keyring.seal_response(self.rng.as_ref(), &context, &plain);
-                response = Some(sealed.map_err(Error::internal)?);
-            }
-        }
+    ) -> Repeat {
+        let Some(id) = request.known_as else { return Repeat::default() };
+        let plain = outcome.map(encode_outcome).filter(|plain| plain.len() <= RESPONSE_BYTES_MAX);
+        let response = plain
+            .map(|plain| Response { request: context(request, &id), plain: Secret::new(plain) });
         let finished = self.once.take_finished(Some(id));
-        Ok(Repeat { request: Some(id), step: step as u32, response, finished })
+        Repeat { request: Some(id), step: step as u32, response, finished }
     }
 
     /// Whether an entry would find no room to be remembered, and would make none.
@@ -290,26 +283,26 @@ impl Pipeline {
 }
 
 /// What a response is bound to: nobody with another token, and for nothing else, gets it.
-fn context(request: &Request, id: &RequestId) -> [u8; 32] {
+fn context(request: &Request, id: &RequestId) -> Secret<Vec<u8>> {
     let wrap_ttl = request.wrap_ttl.map_or(0, |ttl| ttl.as_nanos()).to_be_bytes();
     let token = request.token.as_ref().map_or("", |token| token.expose().as_str());
-    let mut hash = Sha256Writer::default();
-    hash.update(CONTEXT_TAG);
-    hash.update(&id.encode());
+    let mut context = Vec::with_capacity(HEAD_BYTES + json::room_for_object(&request.params));
+    context.extend_from_slice(CONTEXT_TAG);
+    context.extend_from_slice(&id.encode());
     // However it is parted, by a header or once its namespace is found, it is one path.
-    let path = format!("{}{}", request.namespace, request.path);
+    let path = [request.namespace.as_str(), &request.path].concat();
     let parts: [&[u8]; 4] =
         [request.operation.name().as_bytes(), path.as_bytes(), token.as_bytes(), &wrap_ttl];
-    // Lengths first, so that no two requests are hashed alike; parameters last, as what they are
+    // Lengths first, so that no two requests are written alike; parameters last, as what they are
     // written as tells where it ends.
     let certificates = request.client_certificates.iter().map(Vec::as_slice);
-    hash.update(&(request.client_certificates.len() as u64).to_be_bytes());
+    context.extend_from_slice(&(request.client_certificates.len() as u64).to_be_bytes());
     for part in parts.into_iter().chain(certificates) {
-        hash.update(&(part.len() as u64).to_be_bytes());
-        hash.update(part);
+        context.extend_from_slice(&(part.len() as u64).to_be_bytes());
+        context.extend_from_slice(part);
     }
-    hash.json(&request.params);
-    hash.finish()
+    json::write_object(&mut context, &request.params);
+    Secret::new(context)
 }
 
 /// Of what comes too late nobody knows any more whether it was done.
@@ -343,9 +336,15 @@ const FINISHED_MAX: usize = 256;
 /// Starts of nodes whose news wait for an entry.
 const ORIGINS_MAX: usize = 256;
 
+/// Of a context, what usually stands before the parameters.
+const HEAD_BYTES: usize = 256;
+
 const CONTEXT_TAG: &[u8] = b"strongroom request 3\0";
 
 const OTHER_REQUEST: &str = "this request id was used for another request, or with another token";
 
 const PROXY_WINDOW: &str = "the proxy's request id is from more than 30 seconds in the future: the \
                             proxy's clock, or this cluster's, is wrong; nothing was done";
+
+#[cfg(test)]
+mod tests;

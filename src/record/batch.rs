@@ -64,17 +64,33 @@ pub enum DecodeError {
 }
 
 impl Batch {
+    /// Of the entry that carries [`Self::encode_packed`].
+    pub const VERSION_PACKED: u32 = 5;
+
     /// The bytes that the barrier authenticates, and that [`Self::entry`] carries.
     pub fn encode(&self) -> Bytes {
+        let mut message = self.packed();
+        let mut keys = std::mem::take(&mut message.read_keys);
+        let reads = message.read_revisions.drain(..).map(|revision| proto::ReadRecord {
+            key: keys.split_to(size_of::<StoredKey>()),
+            revision,
+        });
+        message.reads = reads.collect();
+        message.encode_to_vec().into()
+    }
+
+    /// As [`Self::encode`], for an entry of [`Self::VERSION_PACKED`]: what was read is in two lists, which
+    /// each node reads more quickly than a message for each.
+    pub fn encode_packed(&self) -> Bytes {
+        self.packed().encode_to_vec().into()
+    }
+
+    fn packed(&self) -> proto::Batch {
         // In one buffer: on its own each would take two allocations.
         let read = self.reads.iter().map(|(key, _)| key.0);
         let keys: Vec<_> = read.chain(self.writes.iter().map(|write| write.key.0)).collect();
         let mut written = Bytes::from(keys.into_flattened());
-        let mut read = written.split_to(self.reads.len() * size_of::<StoredKey>());
-        let reads = self.reads.iter().map(|(key, revision)| proto::ReadRecord {
-            key: read.split_to(key.0.len()),
-            revision: revision.0,
-        });
+        let read_keys = written.split_to(self.reads.len() * size_of::<StoredKey>());
         let directories = self.directories.iter().map(|(directory, revision)| {
             let directory = Bytes::copy_from_slice(&directory.0);
             proto::ReadDirectory { directory, revision: revision.0 }
@@ -91,7 +107,7 @@ impl Batch {
             .system_writes
             .iter()
             .map(|(key, value)| proto::SystemWrite { key: *key as u32, value: value.clone() });
-        let message = proto::Batch {
+        proto::Batch {
             leader_term: self.header.leadership.term,
             leader_node: self.header.leadership.node,
             time_milliseconds: self.header.time.0,
@@ -100,7 +116,9 @@ impl Batch {
                 .request
                 .map_or_else(Bytes::new, |id| Bytes::copy_from_slice(&id.encode())),
             step: self.header.step,
-            reads: reads.collect(),
+            reads: Vec::new(),
+            read_keys,
+            read_revisions: self.reads.iter().map(|(_, revision)| revision.0).collect(),
             directories: directories.collect(),
             occupied: self.occupied.iter().map(|d| Bytes::copy_from_slice(&d.0)).collect(),
             writes: writes.collect(),
@@ -110,16 +128,15 @@ impl Batch {
             finished: self.header.finished.iter().flat_map(|(a, b)| [*a, *b]).collect(),
             restore: self.restore.as_ref().map(encode_restore),
             read_at: self.header.read_at,
-        };
-        message.encode_to_vec().into()
+        }
     }
 
-    /// Of the entry that carries it: the oldest that says all of it, so that nodes of an older
+    /// Of the entry that carries [`Self::encode`]: the oldest that says all of it, so that nodes of an older
     /// program read what they can.
     pub fn version(&self) -> u32 {
         match self.restore.as_ref().map(|restore| &restore.step) {
             None => VERSION_WITHOUT_RESTORE,
-            Some(RestoreStep::Replace { named, .. }) if !named.is_empty() => VERSION,
+            Some(RestoreStep::Replace { named, .. }) if !named.is_empty() => VERSION_OF_FOUNDING,
             Some(_) => VERSION_OF_RESTORE,
         }
     }
@@ -143,10 +160,10 @@ impl Batch {
     }
 
     fn decode(version: u32, encoded: Bytes) -> Result<Self, DecodeError> {
-        let mut batch =
-            proto::Batch { reads: Vec::with_capacity(USUAL_READS), ..Default::default() };
+        let read_revisions = Vec::with_capacity(USUAL_READS);
+        let mut batch = proto::Batch { read_revisions, ..Default::default() };
         batch.merge(encoded).map_err(|_| DecodeError::Malformed("batch"))?;
-        let reads = batch.reads.iter().map(|read| Ok((key(&read.key)?, Revision(read.revision))));
+        let reads = reads(&batch)?;
         let directories = batch
             .directories
             .iter()
@@ -166,7 +183,7 @@ impl Batch {
                 finished: finished(&batch.finished)?,
                 read_at: batch.read_at,
             },
-            reads: all(reads)?,
+            reads,
             directories: directories.collect::<Result<_, _>>()?,
             occupied: batch.occupied.iter().map(directory).collect::<Result<_, _>>()?,
             writes: all(writes)?,
@@ -180,6 +197,21 @@ impl Batch {
             restore: batch.restore.map(decode_restore).transpose()?,
         })
     }
+}
+
+/// However they are written.
+fn reads(batch: &proto::Batch) -> Result<Vec<(StoredKey, Revision)>, DecodeError> {
+    let (keys, rest) = batch.read_keys.as_chunks();
+    if !rest.is_empty() || keys.len() != batch.read_revisions.len() {
+        return Err(DecodeError::Malformed("what was read"));
+    }
+    let mut reads = Vec::with_capacity(keys.len() + batch.reads.len());
+    let revisions = batch.read_revisions.iter().copied().map(Revision);
+    reads.extend(keys.iter().copied().map(StoredKey).zip(revisions));
+    for read in &batch.reads {
+        reads.push((key(&read.key)?, Revision(read.revision)));
+    }
+    Ok(reads)
 }
 
 /// `collect` does not know how many results there are, and grows step by step.
@@ -269,9 +301,10 @@ fn system(number: u32) -> Result<SystemKey, DecodeError> {
 /// Most entries have no more: each time that a list grows it is copied, and the old one wiped.
 const USUAL_READS: usize = 16;
 
-/// Of [`proto::Entry`]: the newest, which a restore has that founds a cluster; that of others; and
+/// Of [`proto::Entry`]: the newest; that of a restore which founds a cluster; that of others; and
 /// the one that all entries had before there were restores.
-const VERSION: u32 = 4;
+const VERSION: u32 = Batch::VERSION_PACKED;
+const VERSION_OF_FOUNDING: u32 = 4;
 const VERSION_OF_RESTORE: u32 = 3;
 const VERSION_WITHOUT_RESTORE: u32 = 2;
 

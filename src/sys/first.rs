@@ -6,6 +6,7 @@ use crate::clock::Timestamp;
 use crate::mount::{MountConfig, MountEntry, ROOT_NAMESPACE, Table};
 use crate::policy;
 use crate::policy_store::{PolicyStore, StoredPolicy};
+use crate::record::{FEATURE_LEVEL, SystemKey, encode_feature_level};
 use crate::request::Error;
 use crate::rng::Rng;
 use crate::secret::Secret;
@@ -21,6 +22,8 @@ pub fn write_first_records(
     rng: &dyn Rng,
     root_token: Option<Secret<String>>,
 ) -> Result<Secret<String>, Error> {
+    // This node is the only member.
+    txn.put_system(SystemKey::FeatureLevel, encode_feature_level(FEATURE_LEVEL));
     let now = txn.now();
     let mut scope = txn.scope("root/core/");
     write_own_records(&mut scope, rng, now)?;

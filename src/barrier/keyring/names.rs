@@ -1,18 +1,34 @@
 //! Where names are stored, for those that were asked for last: a look-up of a record costs less
 //! than the HMACs that tell where it is.
 
-use std::hash::{BuildHasher as _, RandomState};
 use std::sync::{Mutex, PoisonError};
 
 use zeroize::Zeroizing;
 
+use crate::key::{Key, hash_in_memory};
 use crate::record::{Changes, Moment};
 
 /// What is computed of names, with a place for each by a hash that nobody can choose: who comes to
 /// a place that is taken takes it over. Dropped and wiped with the keys, because names are secret.
 pub(super) struct Names<T> {
-    hashes: RandomState,
     places: Box<[Mutex<Option<Known<T>>>]>,
+}
+
+/// With its [`hash_in_memory`].
+#[derive(Clone, Copy)]
+pub(super) struct Name<'n> {
+    pub(super) text: &'n str,
+    hash: u64,
+}
+
+impl<'n> Name<'n> {
+    pub(super) fn new(text: &'n str) -> Self {
+        Self { text, hash: hash_in_memory(text) }
+    }
+
+    pub(super) fn of(key: &'n Key) -> Self {
+        Self { text: key.path(), hash: key.hash_in_memory() }
+    }
 }
 
 struct Known<T> {
@@ -38,7 +54,7 @@ impl<K: Copy, S: Copy> Names<Located<K, S>> {
     /// was last.
     pub(super) fn see<E>(
         &self,
-        name: &str,
+        name: Name<'_>,
         located: Located<K, S>,
         changes: &Changes,
         is_unchanged: impl FnOnce(&Changes, &K, Moment) -> bool,
@@ -59,41 +75,41 @@ impl<K: Copy, S: Copy> Names<Located<K, S>> {
 impl<T: Copy> Names<T> {
     pub(super) fn new() -> Self {
         let places = std::iter::repeat_with(Mutex::default).take(PLACES);
-        Self { hashes: RandomState::new(), places: places.collect() }
+        Self { places: places.collect() }
     }
 
-    pub(super) fn get(&self, name: &str, compute: impl FnOnce() -> T) -> T {
+    pub(super) fn get(&self, name: Name<'_>, compute: impl FnOnce() -> T) -> T {
         let Some(place) = self.place(name) else { return compute() };
         let known = place.lock().unwrap_or_else(PoisonError::into_inner);
-        if let Some(known) = known.as_ref().filter(|known| **known.name == *name) {
+        if let Some(known) = known.as_ref().filter(|known| **known.name == *name.text) {
             return known.computed;
         }
         // Others need not wait meanwhile.
         drop(known);
         let computed = compute();
         *place.lock().unwrap_or_else(PoisonError::into_inner) =
-            Some(Known { name: Zeroizing::new(name.into()), computed });
+            Some(Known { name: Zeroizing::new(name.text.into()), computed });
         computed
     }
 
-    pub(super) fn peek(&self, name: &str) -> Option<T> {
+    pub(super) fn peek(&self, name: Name<'_>) -> Option<T> {
         let known = self.place(name)?.lock().unwrap_or_else(PoisonError::into_inner);
-        known.as_ref().filter(|known| **known.name == *name).map(|known| known.computed)
+        known.as_ref().filter(|known| **known.name == *name.text).map(|known| known.computed)
     }
 
     /// Puts something else in the place of what is known of a name, while it is there.
-    fn renew(&self, name: &str, computed: T) {
+    fn renew(&self, name: Name<'_>, computed: T) {
         let Some(place) = self.place(name) else { return };
         let mut known = place.lock().unwrap_or_else(PoisonError::into_inner);
-        if let Some(known) = known.as_mut().filter(|known| **known.name == *name) {
+        if let Some(known) = known.as_mut().filter(|known| **known.name == *name.text) {
             known.computed = computed;
         }
     }
 
     /// `None` for names that would take much memory.
-    fn place(&self, name: &str) -> Option<&Mutex<Option<Known<T>>>> {
-        let place = usize::try_from(self.hashes.hash_one(name)).unwrap_or_default() % PLACES;
-        self.places.get(place).filter(|_| name.len() <= NAME_BYTES_MAX)
+    fn place(&self, name: Name<'_>) -> Option<&Mutex<Option<Known<T>>>> {
+        let place = usize::try_from(name.hash % PLACES as u64).unwrap_or_default();
+        self.places.get(place).filter(|_| name.text.len() <= NAME_BYTES_MAX)
     }
 }
 

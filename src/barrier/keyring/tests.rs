@@ -224,12 +224,26 @@ fn a_mac_is_of_one_batch_and_one_cluster() {
 }
 
 #[test]
-fn the_mac_of_an_own_batch_is_good_for_no_more_than_any() {
-    let (keyring, batch) = (Keyring::generate(&SystemRng, NOW), Bytes::from_static(b"batch"));
-    assert!(!keyring.verify_mac(b"batcH", &keyring.mac_of_own(&batch)));
-    let mac = keyring.mac_of_own(&batch);
-    assert!(!Keyring::generate(&SystemRng, NOW).verify_mac(&batch, &mac));
-    assert!(keyring.verify_mac(&batch, &mac) && keyring.verify_mac(&batch, &mac));
+fn a_packed_mac_is_of_one_batch_and_one_cluster_whatever_is_rotated() {
+    let keyring = Keyring::generate(&SystemRng, NOW);
+    let mac = keyring.packed_mac(&SystemRng, b"batch").unwrap();
+    let later = keyring.rotate(&SystemRng, LATER).unwrap().renew_root(&SystemRng);
+    let later = Keyring::unwrap(later.root_key(), &later.wrap(&SystemRng)).unwrap();
+    assert!(keyring.verify_mac(b"batch", &mac) && later.verify_mac(b"batch", &mac));
+    assert!(!keyring.verify_mac(b"batcH", &mac));
+    assert!(!Keyring::generate(&SystemRng, NOW).verify_mac(b"batch", &mac));
+}
+
+/// Logs hold them: a node that computed others would seal itself.
+#[test]
+fn macs_have_the_bytes_they_always_had() {
+    let keyring = Keyring::generate(&Counting::default(), NOW);
+    let packed = keyring.packed_mac(&Counting::default(), b"batch").unwrap();
+    assert_eq!(
+        keyring.mac(b"batch").to_vec(),
+        hex("56b6199adb51b236a4f70052c5466fe18f7e67685cd680db1c08d3b56de97b58")
+    );
+    assert_eq!(packed, hex("000102030405060708090a0b267016e4c3dd618436a2a6bc3df7184a"));
 }
 
 #[test]

@@ -49,6 +49,28 @@ fn entry_has_the_bytes_it_always_had() {
     assert_eq!(Batch::decode_entry(unhex(golden).into()).unwrap().0, sample());
 }
 
+#[test]
+fn packed_entry_has_the_bytes_it_always_had() {
+    let mut batch = sample();
+    batch.reads.push((StoredKey([7; 32]), Revision::ABSENT));
+    let mac = Bytes::from_static(b"mac");
+    let entry = Batch::entry(Batch::VERSION_PACKED, batch.encode_packed(), mac);
+    let golden = include_str!("../../../tests/golden/log-entry-v5.hex");
+    assert_eq!(hex(&entry), golden);
+    assert_eq!(Batch::decode_entry(unhex(golden).into()).unwrap().0, batch);
+}
+
+/// A condition that is left out would let an entry through that conflicts.
+#[test]
+fn packed_entry_without_a_revision_for_each_whole_key_is_refused() {
+    for (bytes, revisions) in [(32, 0), (0, 1), (33, 1), (31, 1), (64, 1), (32, 2)] {
+        let (read_keys, read_revisions) = (vec![1; bytes].into(), vec![1; revisions]);
+        let batch = proto::Batch { read_keys, read_revisions, ..proto::Batch::default() };
+        let entry = Batch::entry(VERSION, batch.encode_to_vec().into(), Bytes::new());
+        assert_eq!(Batch::decode_entry(entry), Err(DecodeError::Malformed("what was read")));
+    }
+}
+
 /// Each step's, with an empty line between them.
 #[test]
 fn entries_of_a_restore_have_the_bytes_they_always_had() {
@@ -92,7 +114,7 @@ fn steps_of_a_restore_read_back_in_entries_of_their_own_version() {
         (RestoreStep::Begin, VERSION_OF_RESTORE),
         (RestoreStep::Piece { number: 3, bytes: Bytes::from_static(b"p") }, VERSION_OF_RESTORE),
         (replace(Vec::new()), VERSION_OF_RESTORE),
-        (replace(vec![(SystemKey::Cluster, Bytes::from_static(b"c"))]), VERSION),
+        (replace(vec![(SystemKey::Cluster, Bytes::from_static(b"c"))]), VERSION_OF_FOUNDING),
         (RestoreStep::GiveUp, VERSION_OF_RESTORE),
     ] {
         let restore = Some(Restore { id: RestoreId([9; 16]), step });

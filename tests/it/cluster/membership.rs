@@ -325,6 +325,13 @@ async fn who_is_noted_as_removed_and_still_a_member_is_taken_out() {
 async fn node_whose_program_is_too_old_for_what_its_cluster_writes_says_so() {
     let (a, share, root) = founded().await;
     let level = || feature_level(a.running.node.control.consensus.view().as_ref()).unwrap();
+    assert_eq!(level(), FEATURE_LEVEL);
+    // As the program before has left it.
+    let lower = |txn: &mut Txn| {
+        txn.put_system(SystemKey::FeatureLevel, encode_feature_level(FEATURE_LEVEL - 1));
+        Ok(())
+    };
+    a.running.node.pipeline.internal(lower).await.unwrap();
     until("what all read is noted", async || level() == FEATURE_LEVEL).await;
     let newer = encode_feature_level(FEATURE_LEVEL + 1);
     let note = |txn: &mut Txn| {

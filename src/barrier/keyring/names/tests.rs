@@ -6,7 +6,7 @@ use super::*;
 fn a_name_is_computed_once_while_none_takes_its_place() {
     let (names, computed) = (Names::new(), Cell::new(0));
     let ask = |name: &str| {
-        names.get(name, || {
+        names.get(Name::new(name), || {
             computed.set(computed.get() + 1);
             name.len()
         })
