@@ -250,7 +250,7 @@ impl Barrier {
 }
 
 impl Response {
-    /// Programs that read no packed entries know a request by its hash, which takes longer than all else.
+    /// Programs that read no packed entries know a request by its hash, and may lead next.
     fn seal(&self, keyring: &Keyring, rng: &dyn Rng, packs: bool) -> Result<Ciphertext, SealError> {
         let (request, plain) = (self.request.expose(), self.plain.expose());
         if packs {
