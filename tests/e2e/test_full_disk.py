@@ -114,7 +114,7 @@ class FullDisk(Case):
 
     def test_a_disk_without_room_for_files_refuses_writes_and_loses_none(self):
         # No new file can be made, though there are bytes enough: that too is no room.
-        wait_for("the spare segment", lambda: list(self.data.rglob("spare-*")))
+        wait_for("the next segment", lambda: list(self.data.rglob("unfinished")))
         self.assertEqual(self.write("before"), 204)
         space = os.statvfs(self.data)
         self.remount(f"size=8g,nr_inodes={space.f_files - space.f_ffree}")

@@ -304,6 +304,7 @@ const MAY_BE_UNSAFE: &[&str] = &[
     "src/crypto/memory.rs",
     "src/engines/transit/rsa.rs",
     "src/store/state/lmdb.rs",
+    "src/store/vfs/disk.rs",
 ];
 
 const FILE_LINES_MAX: usize = 600;

@@ -1,6 +1,6 @@
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
-use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU32, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use crate::store::{Error, File, Free, Vfs};
@@ -15,10 +15,17 @@ pub(super) struct Files {
     segment_bytes: u32,
     state: Mutex<State>,
     /// Held while a spare is made: whoever needs one meanwhile waits for that one.
-    making: Mutex<()>,
+    making: Mutex<Unfinished>,
+    /// Of the unfinished spare; changed under `making`.
+    filled_bytes: AtomicU32,
+    /// Of the newest segment.
+    used_bytes: AtomicU32,
     /// The writer stands still until there is a spare.
     is_awaited: AtomicBool,
 }
+
+/// The next spare, while it is filled with zeros.
+type Unfinished = Option<Arc<dyn File>>;
 
 #[derive(Default)]
 struct State {
@@ -39,14 +46,14 @@ pub(super) struct Spare {
 
 impl Files {
     /// Of a folder that has been recovered: `segments` are those in use, all others that this
-    /// program has made are deleted, but spares are kept.
+    /// program has made are deleted, but spares are kept, also one that is unfinished.
     pub(super) fn new(
         vfs: Arc<dyn Vfs>,
         folder: &Path,
         segment_bytes: u32,
         segments: BTreeMap<u64, Arc<dyn File>>,
     ) -> Result<Self, Error> {
-        let mut state = State { segments, ..State::default() };
+        let (mut state, mut begun) = (State { segments, ..State::default() }, None);
         for name in vfs.list(folder).map_err(Error::io("list", folder))? {
             let path = folder.join(&name);
             if let Some(number) = number_of(&name) {
@@ -55,15 +62,11 @@ impl Files {
                 }
             } else if let Some(number) = name.strip_prefix(SPARE).and_then(|n| n.parse().ok()) {
                 state.last_spare = state.last_spare.max(number);
-                let file = vfs.open(&path).map_err(Error::io("open", &path))?;
-                let bytes = file.bytes().map_err(Error::io("measure", &path))?;
-                if bytes == u64::from(segment_bytes) {
-                    state.spares.push(Spare { file, path });
-                } else {
-                    vfs.unlink(&path).map_err(Error::io("delete", &path))?;
-                }
+                let file = open_or_delete(&*vfs, &path, segment_bytes)?;
+                state.spares.extend(file.map(|file| Spare { file, path }));
             } else if name == UNFINISHED {
-                vfs.unlink(&path).map_err(Error::io("delete", &path))?;
+                // Its room may not be had again. How far it was filled is not known.
+                begun = open_or_delete(&*vfs, &path, segment_bytes)?;
             }
         }
         let files = Self {
@@ -71,7 +74,9 @@ impl Files {
             folder: folder.to_owned(),
             segment_bytes,
             state: Mutex::new(state),
-            making: Mutex::new(()),
+            making: Mutex::new(begun),
+            filled_bytes: AtomicU32::new(0),
+            used_bytes: AtomicU32::new(0),
             is_awaited: AtomicBool::new(false),
         };
         files.keep_spares(files.spares_wanted())?;
@@ -93,21 +98,27 @@ impl Files {
             return Ok(ready);
         }
         self.is_awaited.store(true, Ordering::Relaxed);
-        let _making = self.making.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut begun = self.making.lock().unwrap_or_else(PoisonError::into_inner);
         let ready = self.state().spares.pop();
-        let spare = ready.map_or_else(|| self.make_spare(), Ok);
+        let spare = ready.map_or_else(|| self.finish(&mut begun), Ok);
         self.is_awaited.store(false, Ordering::Relaxed);
         spare
     }
 
-    pub(super) fn has_spare(&self) -> bool {
+    /// So much of the newest segment is written.
+    pub(super) fn note_used(&self, bytes: u32) {
+        self.used_bytes.store(bytes, Ordering::Relaxed);
+    }
+
+    fn has_spare(&self) -> bool {
         !self.state().spares.is_empty()
     }
 
     /// Whether [`Self::tend`] has anything to do.
     pub(super) fn need_care(&self) -> bool {
         let state = self.state();
-        state.spares.is_empty() || !state.condemned.is_empty()
+        let is_behind = self.filled_bytes.load(Ordering::Relaxed) < self.due_bytes();
+        (state.spares.is_empty() && is_behind) || !state.condemned.is_empty()
     }
 
     /// Makes the file a segment, durably. Its header and first batch are on disk already: a
@@ -129,9 +140,9 @@ impl Files {
         }
     }
 
-    /// Reuses or deletes what is condemned, and has a spare ready when it returns.
+    /// Reuses or deletes what is condemned, and sees to the next spare as far as that is due.
     pub(super) fn tend(&self) -> Result<(), Error> {
-        let _making = self.making.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut begun = self.making.lock().unwrap_or_else(PoisonError::into_inner);
         let wanted = self.spares_wanted();
         self.keep_spares(wanted)?;
         let condemned = std::mem::take(&mut self.state().condemned);
@@ -150,8 +161,15 @@ impl Files {
             self.state().spares.append(&mut reused);
         }
         if !self.has_spare() {
-            let spare = self.make_spare()?;
-            self.state().spares.push(spare);
+            let due = self.due_bytes();
+            if due < self.segment_bytes {
+                self.fill(&mut begun, due)?;
+            } else {
+                let spare = self.finish(&mut begun)?;
+                self.state().spares.push(spare);
+            }
+        } else if self.state().spares.len() >= wanted {
+            self.abandon(&mut begun)?;
         }
         Ok(())
     }
@@ -191,39 +209,62 @@ impl Files {
         Ok(Some(Spare { file, path }))
     }
 
-    /// Writes zeros, so that later writes change no metadata of the file system.
-    fn make_spare(&self) -> Result<Spare, Error> {
-        let unfinished = self.folder.join(UNFINISHED);
-        let result = self.fill(&unfinished);
-        if result.is_err() {
-            // What is left of it would take room that others need; the error is what counts.
-            drop(self.vfs.unlink(&unfinished));
+    /// Fills the next spare with zeros up to `bytes`, so that later writes change no metadata of the file system.
+    fn fill(&self, begun: &mut Unfinished, bytes: u32) -> Result<Arc<dyn File>, Error> {
+        // What is left of it would take room that others need; the error is what counts.
+        self.try_fill(begun, bytes).inspect_err(|_| drop(self.abandon(begun)))
+    }
+
+    fn try_fill(&self, begun: &mut Unfinished, bytes: u32) -> Result<Arc<dyn File>, Error> {
+        let path = &self.folder.join(UNFINISHED);
+        let file = if let Some(file) = begun {
+            file
+        } else {
+            let file = begun.insert(self.vfs.create(path).map_err(Error::io("create", path))?);
+            // All of its room at once, where the file system can: else the disk's reserve has to keep it.
+            file.allocate(self.segment_bytes.into()).map_err(Error::io("allocate", path))?;
+            file
+        };
+        let mut offset = self.filled_bytes.load(Ordering::Relaxed);
+        let mut work = Background::begin();
+        while offset < bytes {
+            let chunk = ZEROS.get(..(bytes - offset) as usize).unwrap_or(&ZEROS);
+            file.pwrite(chunk, offset.into()).map_err(Error::io("write", path))?;
+            offset += chunk.len() as u32;
+            self.filled_bytes.store(offset, Ordering::Relaxed);
+            let is_awaited = self.is_awaited.load(Ordering::Relaxed);
+            work.give_way(|| is_awaited);
+            if offset == self.segment_bytes || offset.is_multiple_of(FILL_SYNC_BYTES) {
+                file.fdatasync().map_err(Error::io("sync", path))?;
+            } else if offset.is_multiple_of(FILL_STEP_BYTES) && !is_awaited {
+                file.write_back().map_err(Error::io("write", path))?;
+            }
         }
-        let file = result?;
-        let path = self.next_spare_path();
+        Ok(file.clone())
+    }
+
+    /// Fills what is left to fill of the next spare, and makes it one.
+    fn finish(&self, begun: &mut Unfinished) -> Result<Spare, Error> {
+        let file = self.fill(begun, self.segment_bytes)?;
+        let (unfinished, path) = (self.folder.join(UNFINISHED), self.next_spare_path());
         self.vfs.rename(&unfinished, &path).map_err(Error::io("rename to", &path))?;
+        *begun = None;
+        self.filled_bytes.store(0, Ordering::Relaxed);
         self.sync_folder()?;
         Ok(Spare { file, path })
     }
 
-    fn fill(&self, path: &Path) -> Result<Arc<dyn File>, Error> {
-        let file = self.vfs.create(path).map_err(Error::io("create", path))?;
-        let bytes = u64::from(self.segment_bytes);
-        file.allocate(bytes).map_err(Error::io("allocate", path))?;
-        let zeros = vec![0; FILL_BYTES.min(self.segment_bytes as usize)];
-        let (mut offset, mut work) = (0, Background::begin());
-        while offset < bytes {
-            let rest = usize::try_from(bytes - offset).unwrap_or(usize::MAX);
-            let chunk = zeros.get(..rest.min(zeros.len())).unwrap_or(&zeros);
-            file.pwrite(chunk, offset).map_err(Error::io("write", path))?;
-            offset += chunk.len() as u64;
-            work.give_way(|| self.is_awaited.load(Ordering::Relaxed));
-            // In small steps: the writer's own syncs would have to wait for one large one.
-            if offset.is_multiple_of(FILL_SYNC_BYTES) || offset == bytes {
-                file.fdatasync().map_err(Error::io("sync", path))?;
-            }
-        }
-        Ok(file)
+    /// How much of the next spare is to be filled by now. All at once, the zeros would take the disk from the
+    /// log for a second; so they go twice as fast as it does. Half a segment is left then, which the largest entry takes.
+    fn due_bytes(&self) -> u32 {
+        let steps = self.used_bytes.load(Ordering::Relaxed) / (FILL_STEP_BYTES / 2) + 1;
+        steps.saturating_mul(FILL_STEP_BYTES).min(self.segment_bytes)
+    }
+
+    fn abandon(&self, begun: &mut Unfinished) -> Result<(), Error> {
+        self.filled_bytes.store(0, Ordering::Relaxed);
+        let path = self.folder.join(UNFINISHED);
+        begun.take().map_or(Ok(()), |_| self.vfs.unlink(&path).map_err(Error::io("delete", &path)))
     }
 
     fn next_spare_path(&self) -> PathBuf {
@@ -239,6 +280,15 @@ impl Files {
     fn state(&self) -> MutexGuard<'_, State> {
         self.state.lock().unwrap_or_else(PoisonError::into_inner)
     }
+}
+
+/// Deletes it where it has another length.
+fn open_or_delete(vfs: &dyn Vfs, path: &Path, bytes: u32) -> Result<Option<Arc<dyn File>>, Error> {
+    let file = vfs.open(path).map_err(Error::io("open", path))?;
+    if file.bytes().map_err(Error::io("measure", path))? == u64::from(bytes) {
+        return Ok(Some(file));
+    }
+    vfs.unlink(path).map(|()| None).map_err(Error::io("delete", path))
 }
 
 /// The number of a segment by its file's name.
@@ -259,6 +309,8 @@ const SPARES_MAX: usize = 4;
 const AMPLE_SEGMENTS: u64 = 32;
 /// Zeros that are written at once. Linux caches a file in pieces as large as it was written in, and goes
 /// through all blocks of a piece for each later write to it.
-const FILL_BYTES: usize = 32 << 10;
-/// Zeros that are synced at once.
-const FILL_SYNC_BYTES: u64 = 1 << 20;
+static ZEROS: [u8; 32 << 10] = [0; _];
+/// Zeros that the disk is given at once: a sync of the log may have to wait for them.
+const FILL_STEP_BYTES: u32 = 256 << 10;
+/// Zeros that are synced at once, where they were not written back: not every file system does that when asked.
+const FILL_SYNC_BYTES: u32 = 4 << 20;

@@ -305,10 +305,14 @@ impl Core {
             return false;
         }
         let written = self.writer().write(&mut commands, &|flushed| self.on_flushed(flushed));
+        self.call_for_care();
+        self.went_well(&written)
+    }
+
+    fn call_for_care(&self) {
         if self.files.need_care() {
             self.care.notify_one();
         }
-        self.went_well(&written)
     }
 
     /// When nothing more comes for a while, and at the end: says on disk what is synced, so that
@@ -344,6 +348,8 @@ impl Core {
         if flushed.is_some() {
             self.flushed.set(flushed);
         }
+        // With each batch: one step of the writer may fill whole segments.
+        self.call_for_care();
     }
 
     fn fail(&self, error: &Error) {
@@ -367,15 +373,16 @@ impl Core {
         }
     }
 
-    /// One round of care for the files. A full disk is no error yet: the log still has room.
-    fn tend(&self) {
+    /// One round of care for the files; `false` where it has failed. A full disk is no error yet: the log still has room.
+    fn tend(&self) -> bool {
         match self.files.tend() {
-            Ok(()) => {}
+            Ok(()) => return true,
             Err(error) if error.is_no_space() => {
                 tracing::warn!(%error, "no room for a spare segment of the log");
             }
             Err(error) => self.fail(&error),
         }
+        false
     }
 
     fn read(&self, range: Range<u64>, bytes_max: usize) -> Result<Vec<Entry>, Error> {
@@ -463,13 +470,15 @@ impl Threads {
         threads.spawn(folder, "log-writer", move || while writer.step() {})?;
         threads.spawn(folder, "log-files", move || {
             loop {
-                core.tend();
+                let went_well = core.tend();
                 let queue = core.queue();
                 if queue.closing || queue.failure.is_some() {
                     return;
                 }
-                // Woken by the writer; by time, so that a disk that was full is tried again.
-                drop(core.care.wait_timeout(queue, CARE_PERIOD));
+                // Woken by the writer, unless it has called meanwhile; by time, so that a disk that was full is tried again.
+                if !(went_well && core.files.need_care()) {
+                    drop(core.care.wait_timeout(queue, CARE_PERIOD));
+                }
             }
         })?;
         Ok(threads)

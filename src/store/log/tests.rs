@@ -1,4 +1,5 @@
 mod crash;
+mod spares;
 
 use std::io::ErrorKind;
 use std::path::PathBuf;
@@ -257,7 +258,7 @@ fn purged_segments_are_reused() {
     assert_eq!(open(&model).unwrap().state().last, Some(id(59)));
 }
 
-/// As a node does it: a spare is made as soon as one is taken, and a checkpoint frees several segments.
+/// As in a node, a spare is made once the last is taken, and a checkpoint frees several segments.
 #[test]
 fn segments_that_are_purged_together_are_all_reused_unless_room_is_short() {
     for (free, spares_most, are_made) in [(1 << 30, 4, false), (1 << 16, 1, true)] {

@@ -74,6 +74,7 @@ impl Writer {
         let Some(recovered) = recovered else { return Self::begin(files, segment_bytes) };
         let segment = recovered.end.segment;
         let file = files.segment(segment).ok_or_else(|| missing(segment))?;
+        files.note_used(recovered.end.offset);
         Ok(Self {
             files,
             segment_bytes,
@@ -252,6 +253,7 @@ impl Writer {
         self.file.pwrite(bytes, offset).map_err(Error::io("write", &path))?;
         self.file.fdatasync().map_err(Error::io("sync", &path))?;
         self.end.offset += bytes.len() as u32;
+        self.files.note_used(self.end.offset);
         self.number += 1;
         self.marked = false;
         self.batch.clear();
@@ -310,6 +312,8 @@ fn start_segment(
     bytes.extend_from_slice(batch.finish(number, batch_number, synced));
     batch.clear();
     let path = files.path(number);
+    // Before the spare is gone, or the next would seem to be due at once.
+    files.note_used(0);
     let spare = files.take_spare()?;
     spare.file.pwrite(&bytes, 0).map_err(Error::io("write", &path))?;
     spare.file.fdatasync().map_err(Error::io("sync", &path))?;

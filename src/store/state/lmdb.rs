@@ -1,5 +1,4 @@
 use std::fs::File;
-use std::os::fd::AsRawFd as _;
 use std::path::Path;
 
 use bytes::Bytes;
@@ -7,7 +6,7 @@ use heed::types::Bytes as Raw;
 use heed::{CommitOrAbort, Database, Env, EnvOpenOptions, RoTxn, WithoutTls};
 
 use super::checkpoint::{Change, Checkpoint, Point, RawRange, Visit};
-use crate::store::Error;
+use crate::store::{Error, File as _};
 
 /// A checkpoint in LMDB: every commit is synced, a reader is a point and stalls nobody.
 pub(super) struct Lmdb {
@@ -47,11 +46,8 @@ impl Lmdb {
     /// Waits until the disk has taken the pages that LMDB has written ahead of a commit. All at once
     /// they would fill its queue, and the log's syncs would wait behind them for tenths of a second.
     /// Nothing depends on it: what fails here fails the commit's own sync.
-    #[expect(unsafe_code, reason = "no library of ours has `sync_file_range(2)`")]
     fn write_back(&self) {
-        let flags = libc::SYNC_FILE_RANGE_WRITE | libc::SYNC_FILE_RANGE_WAIT_AFTER;
-        // SAFETY: the file is open, and the call touches no memory.
-        unsafe { libc::sync_file_range(self.file.as_raw_fd(), 0, 0, flags) };
+        drop(self.file.write_back());
     }
 }
 

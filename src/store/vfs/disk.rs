@@ -1,5 +1,6 @@
 use std::fs;
 use std::io;
+use std::os::fd::AsRawFd as _;
 use std::os::unix::fs::{DirBuilderExt as _, FileExt as _, OpenOptionsExt as _};
 use std::path::Path;
 use std::sync::Arc;
@@ -75,6 +76,21 @@ impl File for fs::File {
 
     fn fdatasync(&self) -> io::Result<()> {
         self.sync_data()
+    }
+
+    #[expect(unsafe_code, reason = "no library of ours has `sync_file_range(2)`")]
+    fn write_back(&self) -> io::Result<()> {
+        let flags = libc::SYNC_FILE_RANGE_WRITE | libc::SYNC_FILE_RANGE_WAIT_AFTER;
+        // SAFETY: the file is open, and the call touches no memory.
+        if unsafe { libc::sync_file_range(self.as_raw_fd(), 0, 0, flags) } == 0 {
+            return Ok(());
+        }
+        let error = io::Error::last_os_error();
+        match error.raw_os_error() {
+            // Not every sandbox has it.
+            Some(libc::ENOSYS | libc::EPERM | libc::EOPNOTSUPP) => self.sync_data(),
+            _ => Err(error),
+        }
     }
 
     fn allocate(&self, bytes: u64) -> io::Result<()> {

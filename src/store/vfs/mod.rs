@@ -91,6 +91,13 @@ pub trait File: Send + Sync {
     /// that succeeds proves nothing.
     fn fdatasync(&self) -> io::Result<()>;
 
+    /// Waits until the disk was given what is written, so that a later sync, of any file, has little to wait for.
+    /// Nothing is durable by this.
+    ///
+    /// # Errors
+    /// The operating system's, which a later sync of this same open file may not tell again.
+    fn write_back(&self) -> io::Result<()>;
+
     /// Reserves room and sets the length.
     ///
     /// # Errors

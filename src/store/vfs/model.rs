@@ -21,6 +21,7 @@ pub(crate) enum Call {
     Create,
     Pwrite,
     Fdatasync,
+    WriteBack,
     Allocate,
     Rename,
     Unlink,
@@ -281,6 +282,10 @@ impl File for Open {
         inode.synced.clone_from(&inode.now);
         inode.writes.clear();
         Ok(())
+    }
+
+    fn write_back(&self) -> io::Result<()> {
+        self.model.call(Call::WriteBack, &self.path).map(drop)
     }
 
     fn allocate(&self, bytes: u64) -> io::Result<()> {
