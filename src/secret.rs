@@ -97,3 +97,6 @@ impl<T: Wipe + JsonSchema> JsonSchema for Secret<T> {
         schema
     }
 }
+
+#[cfg(test)]
+mod tests;

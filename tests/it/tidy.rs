@@ -303,6 +303,7 @@ const MAY_BE_UNSAFE: &[&str] = &[
     "src/cluster/presence.rs",
     "src/crypto/memory.rs",
     "src/engines/transit/rsa.rs",
+    "src/secret/tests.rs",
     "src/store/state/lmdb.rs",
     "src/store/vfs/disk.rs",
 ];
