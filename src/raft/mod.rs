@@ -123,6 +123,9 @@ struct OwnStatus {
     disk_room: AtomicU64,
     authority: AtomicU64,
     clock: OnceLock<Arc<dyn Clock>>,
+    /// In place of this program's.
+    #[cfg(test)]
+    feature_level: OnceLock<u32>,
 }
 
 #[derive(Debug, thiserror::Error)]
@@ -270,6 +273,12 @@ impl RaftLog {
     /// Which authority this node's certificate is of.
     pub fn set_authority(&self, authority: u64) {
         self.own.authority.store(authority, Ordering::Relaxed);
+    }
+
+    /// As another program would tell it.
+    #[cfg(test)]
+    pub(crate) fn set_feature_level(&self, level: u32) {
+        self.own.feature_level.get_or_init(|| level);
     }
 
     /// What others compare theirs with.
@@ -482,7 +491,10 @@ impl OwnStatus {
         NodeStatus {
             sealed: !self.unsealed.load(Ordering::Relaxed),
             disk_low: self.disk_low.load(Ordering::Relaxed),
+            #[cfg(not(test))]
             feature_level: FEATURE_LEVEL,
+            #[cfg(test)]
+            feature_level: *self.feature_level.get().unwrap_or(&FEATURE_LEVEL),
             applied,
             program: env!("CARGO_PKG_VERSION").into(),
             disk_room: self.disk_room.load(Ordering::Relaxed),

@@ -6,7 +6,8 @@ use std::sync::{Arc, Barrier};
 use futures_util::FutureExt as _;
 
 use super::harness::*;
-use crate::raft::{Options, Profile, Timing};
+use crate::raft::{MembershipError, Options, Profile, Timing};
+use crate::record::FEATURE_LEVEL;
 
 /// With one thread for raft, which [`step`] holds up, and timers so long that `a` leads on all the same.
 async fn three() -> World {
@@ -104,4 +105,16 @@ async fn a_leader_that_has_lost_its_vote_can_take_itself_out() {
     raft.remove(a).await.unwrap();
     let next = world.leader(|name| name != "a").await;
     assert_eq!(world.node(next).raft.configuration().len(), 2);
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 1)]
+async fn a_node_of_an_older_program_gets_no_vote() {
+    let mut world = World::of(&["a"], Options::default()).await;
+    world.start("b").await;
+    let (raft, older) = (&world.node("a").raft, world.node("b"));
+    older.raft.set_feature_level(FEATURE_LEVEL - 1);
+    raft.add_learner(older.raft.id(), older.info.clone()).await.unwrap();
+    let refused = raft.promote(older.raft.id(), None, DEADLINE).await;
+    assert!(matches!(refused, Err(MembershipError::Older)), "{refused:?}");
+    become_members(&world, &[("a", true), ("b", false)]).await;
 }
