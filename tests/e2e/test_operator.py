@@ -25,11 +25,16 @@ class WholeCluster(Case):
             if node.is_sealed():
                 node.unseal()
             node.ready()
-        self.client = Client(harness.STRONGROOM, self.cluster.active(), self.folder)
+        self.asked = self.cluster.active()
+        self.client = Client(harness.STRONGROOM, self.asked, self.folder)
         self.named = [f"-node={node.address}" for node in self.cluster.nodes]
 
     def roles(self, ran):
         return {one["api_address"]: one["role"] for one in ran.json()["nodes"]}
+
+    def other_standby(self):
+        """Not the node that the client asks: on a busy machine that may lead no longer."""
+        return next(node for node in self.cluster.standbys() if node is not self.asked)
 
     def seal(self, node):
         """By a restart."""
@@ -47,7 +52,7 @@ class WholeCluster(Case):
         table = self.client.ok("status", "-all").out
         self.assertRegex(table, r"(?m)^Node +Address +Role +Unseal +Version +Term +Lag +Cert Days$")
         self.assertRegex(table, r"(?m)^n2 ")
-        sealed = self.cluster.standbys()[0]
+        sealed = self.other_standby()
         self.seal(sealed)
         ran = self.client.run("status", "-all", "-format=json")
         self.assertEqual(ran.status, 2, ran)
@@ -118,7 +123,7 @@ class WholeCluster(Case):
         self.assertRegex(table, r"(?m)^Step +Result +Requests +Errors +Longest Pause$")
 
     def test_drill_leaves_a_cluster_alone_that_limps(self):
-        sealed = self.cluster.standbys()[0]
+        sealed = self.other_standby()
         self.seal(sealed)
         ran = self.client.run("operator", "drill")
         self.assertEqual(ran.status, 2, ran)
