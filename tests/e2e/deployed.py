@@ -55,7 +55,8 @@ def plain_nginx(folder, ports, port, *more):
     for number, node in enumerate(ports, 1):
         text = replaced(text, (rf"strongroom-{number}\.example\.com:8200", f"127.0.0.1:{node}"))
     arguments = nginx(folder, text)
-    return [harness.needs("nginx"), *arguments, "-g", "daemon off;"]
+    # One process: a worker would outlive the master that a test kills.
+    return [harness.needs("nginx"), *arguments, "-g", "daemon off; master_process off;"]
 
 
 def certificate(folder):
