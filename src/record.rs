@@ -18,7 +18,7 @@ pub use feature_level::{
 pub use numbers::NumberSet;
 pub use request_id::{ENCODED_BYTES as REQUEST_ID_BYTES, Numbers, OriginId, Remembered, RequestId};
 pub use restore::{Restore, RestoreId, RestoreStep, Staged};
-pub use view::{Directory, Part, Record, SystemKey, View, ViewError, VisitRecord};
+pub use view::{Directory, Listed, Part, Record, SystemKey, View, ViewError, VisitRecord};
 
 use std::cmp::Ordering;
 use std::fmt;

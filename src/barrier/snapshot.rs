@@ -6,13 +6,13 @@ use bytes::Bytes;
 use super::{GET, Keyring, LIST};
 use crate::key::Key;
 use crate::record::{
-    Changes, Ciphertext, Directory, Moment, Part, Revision, StoredDirectory, StoredKey, SystemKey,
-    View,
+    Changes, Ciphertext, Directory, Listed, Moment, Part, Revision, StoredDirectory, StoredKey,
+    SystemKey, View,
 };
 use crate::request::Error;
 use crate::rng::Rng;
 use crate::secret::Secret;
-use crate::txn::{Named, Snapshot, Stored};
+use crate::txn::{LineOf, Listing, Named, Snapshot, Stored};
 
 /// The replicated state, seen through a keyring.
 pub(super) struct Opened {
@@ -40,18 +40,30 @@ impl Opened {
         }
         let after =
             after.map(|name| self.keyring.stored_key(&Key::new(format!("{directory}{name}"))));
-        let part = Part { after, records_max };
+        self.scan(directory, Part { after, records_max }, |key, record| {
+            self.open_listed(key, record).map(|(name, value)| visit(name, value))
+        })
+    }
+
+    /// Ends with the first error.
+    fn scan(
+        &self,
+        directory: &str,
+        part: Part,
+        mut visit: impl FnMut(&StoredKey, Listed<'_>) -> Result<(), Error>,
+    ) -> Result<Directory, Error> {
         let directory = self.keyring.stored_directory(directory);
-        let mut damage = None;
+        let mut outcome = Ok(());
         let listed = self.view.list(&directory, part, &mut |key, record| {
-            match self.keyring.open_record(&key, &record.value) {
-                Ok((name, value)) => visit(name, value),
-                Err(error) => damage = Some(error),
-            }
-            if damage.is_some() { ControlFlow::Break(()) } else { ControlFlow::Continue(()) }
+            outcome = visit(&key, record);
+            if outcome.is_ok() { ControlFlow::Continue(()) } else { ControlFlow::Break(()) }
         });
         let state = listed.map_err(Error::internal)?;
-        damage.map_or(Ok(state), |error| Err(Error::internal(error)))
+        outcome.map(|()| state)
+    }
+
+    fn open_listed(&self, key: &StoredKey, record: Listed<'_>) -> Result<Named, Error> {
+        self.keyring.open_record(key, &(record.value)()).map_err(Error::internal)
     }
 }
 
@@ -87,6 +99,21 @@ impl Snapshot for Opened {
         let mut names = Vec::new();
         let state = self.visit(directory, after, names_max, |name, _| names.push(name))?;
         Ok((state, names))
+    }
+
+    fn listing(
+        &self,
+        directory: &str,
+        known: &Listing,
+        line: LineOf<'_>,
+    ) -> Result<Listing, Error> {
+        let _timed = LIST.time();
+        let mut next = known.successor();
+        let state = self.scan(directory, Part::ALL, |key, record| {
+            let line = || self.open_listed(key, record).and_then(|(name, value)| line(name, value));
+            next.push(key, record.revision, line)
+        })?;
+        Ok(next.finish(state.revision))
     }
 
     fn records(

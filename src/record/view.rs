@@ -14,6 +14,13 @@ pub struct Record {
     pub value: Ciphertext,
 }
 
+impl Record {
+    /// As one of those that [`View::list`] shows.
+    pub fn show(&self, key: StoredKey, visit: &mut VisitRecord<'_>) -> ControlFlow<()> {
+        visit(key, Listed { revision: self.revision, value: &|| self.value.clone() })
+    }
+}
+
 /// What is kept of a directory. It goes with its last record.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub struct Directory {
@@ -73,8 +80,16 @@ impl Part {
     pub const ALL: Self = Self { after: None, records_max: usize::MAX };
 }
 
+/// A record as [`View::list`] shows it.
+#[derive(Clone, Copy)]
+pub struct Listed<'a> {
+    pub revision: Revision,
+    /// Copies it out of the store: who knows the record already does without.
+    pub value: &'a dyn Fn() -> Ciphertext,
+}
+
 /// What [`View::list`] shows each record to.
-pub type VisitRecord<'a> = dyn FnMut(StoredKey, Record) -> ControlFlow<()> + 'a;
+pub type VisitRecord<'a> = dyn FnMut(StoredKey, Listed<'_>) -> ControlFlow<()> + 'a;
 
 /// The replicated state, as far as this node has applied it. Every call sees the newest: a caller
 /// that needs one point notes revisions and checks them again.

@@ -104,7 +104,7 @@ impl View for MemoryState {
         // Values are shared, and nobody waits for the visitor.
         let records: Vec<_> = range.map(|(key, record)| (*key, record.clone())).collect();
         drop(tables);
-        let _ = records.into_iter().try_for_each(|(key, record)| visit(key, record));
+        let _ = records.into_iter().try_for_each(|(key, record)| record.show(key, visit));
         Ok(state)
     }
 

@@ -4,12 +4,14 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use lru::LruCache;
 
+use super::Listing;
 use crate::key::Key;
 use crate::record::Revision;
 
 /// Parsed records and the names in directories, each valid while what is stored has the same
 /// revision. Never a source of staleness: the revision is looked up before a cached value is used.
-/// Dropped on seal, because it holds plaintext.
+/// An older listing spares the next one work, which relies on revisions that only rise, through a
+/// restore too. Dropped on seal, because it holds plaintext.
 #[derive(Default)]
 pub struct RecordCache(Mutex<Records>);
 
@@ -19,7 +21,7 @@ struct Records {
     parsed_bytes: usize,
     /// How many were ever put in.
     inserted: u64,
-    by_directory: LruCache<String, (Revision, Arc<[String]>), RandomState>,
+    by_directory: LruCache<String, Arc<Listing>, RandomState>,
     /// What the names of all directories take.
     names_bytes: usize,
     /// Raised by every clearing: what a transaction of before it has parsed is not kept.
@@ -95,38 +97,28 @@ impl RecordCache {
         }
     }
 
-    /// Sorted.
-    pub(super) fn names(&self, directory: &str, revision: Revision) -> Option<Arc<[String]>> {
-        let mut records = self.lock();
-        let (cached_at, names) = records.by_directory.get(directory)?;
-        (*cached_at == revision).then(|| names.clone())
+    /// The last that was kept under this name, of whatever revision.
+    pub(super) fn listing(&self, directory: &str) -> Option<Arc<Listing>> {
+        self.lock().by_directory.get(directory).cloned()
     }
 
-    /// As [`Self::insert`]; sorted. A directory whose names alone take more than all may is not
-    /// kept.
-    pub(super) fn insert_names(
-        &self,
-        generation: u64,
-        directory: &str,
-        revision: Revision,
-        names: &[String],
-    ) {
-        let bytes = bytes_of(names);
+    /// As [`Self::insert`]. One that alone takes more than all may is not kept.
+    pub(super) fn insert_listing(&self, generation: u64, directory: &str, listing: Arc<Listing>) {
+        let bytes = listing.bytes();
         if bytes > NAMES_BYTES_MAX {
             return;
         }
-        let names = names.into();
         let mut records = self.lock();
         if records.generation != generation {
             return;
         }
         records.names_bytes += bytes;
-        let replaced = records.by_directory.put(directory.to_owned(), (revision, names));
-        records.names_bytes -= replaced.map_or(0, |(_, names)| bytes_of(&names));
+        let replaced = records.by_directory.put(directory.to_owned(), listing);
+        records.names_bytes -= replaced.map_or(0, |listing| listing.bytes());
         while records.names_bytes > NAMES_BYTES_MAX || records.by_directory.len() > DIRECTORIES_MAX
         {
-            let Some((_, (_, names))) = records.by_directory.pop_lru() else { break };
-            records.names_bytes -= bytes_of(&names);
+            let Some((_, oldest)) = records.by_directory.pop_lru() else { break };
+            records.names_bytes -= oldest.bytes();
         }
     }
 
@@ -148,11 +140,6 @@ impl Default for Records {
             generation: 0,
         }
     }
-}
-
-/// In memory: each name is an allocation of its own.
-fn bytes_of(names: &[String]) -> usize {
-    names.iter().map(|name| size_of::<String>() + name.len()).sum()
 }
 
 /// Of all records: some 80,000 tokens.

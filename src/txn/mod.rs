@@ -5,16 +5,19 @@
 
 mod afterwards;
 mod cache;
+mod directories;
 mod finish;
+mod listing;
 mod scope;
 
 pub use afterwards::Afterwards;
 pub use cache::RecordCache;
 pub use finish::{Batch, Work};
+pub use listing::{Listing, Successor};
 pub use scope::{Page, Scope, check_path, is_default, place_of};
 
 use std::borrow::Cow;
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use bytes::Bytes;
@@ -50,6 +53,14 @@ pub trait Snapshot: Send + Sync {
         after: Option<&str>,
         names_max: usize,
     ) -> Result<(Directory, Vec<String>), Error>;
+
+    /// All of a directory at one point. Records that `known` has, and that were not written since,
+    /// are not decrypted again.
+    ///
+    /// # Errors
+    /// As [`Self::names`], and those of `line`.
+    fn listing(&self, directory: &str, known: &Listing, line: LineOf<'_>)
+    -> Result<Listing, Error>;
 
     /// As [`Self::names`], each with its value. Nothing is kept of them in memory.
     ///
@@ -89,6 +100,9 @@ pub trait Snapshot: Send + Sync {
 
 /// A record's name and value.
 pub type Named = (String, Secret<Vec<u8>>);
+
+/// Makes a [`Listing`]'s line of a record's name and value.
+pub type LineOf<'f> = &'f dyn Fn(String, Secret<Vec<u8>>) -> Result<String, Error>;
 
 pub struct Stored {
     pub revision: Revision,
@@ -394,76 +408,6 @@ impl Txn {
         self.snapshot.revision(key)
     }
 
-    fn names(&mut self, directory: &str) -> Result<Vec<String>, Error> {
-        let (revision, mut names) = self.stored_names(directory)?;
-        self.work.directories.entry(directory.to_owned()).or_insert(revision);
-        let own = self.written_in(directory);
-        if !own.is_empty() {
-            names.retain(|name| !own.contains_key(name.as_str()));
-            names.extend(own.iter().filter(|(_, put)| **put).map(|(name, _)| (*name).to_owned()));
-            names.sort_unstable();
-        }
-        Ok(names)
-    }
-
-    /// Sorted. Decrypted only where any has come or gone since they were last.
-    fn stored_names(&self, directory: &str) -> Result<(Revision, Vec<String>), Error> {
-        let revision = self.snapshot.directory(directory)?.revision;
-        if revision == Revision::ABSENT {
-            return Ok((revision, Vec::new()));
-        }
-        if let Some(names) = self.cache.names(directory, revision) {
-            return Ok((revision, names.to_vec()));
-        }
-        let (state, mut names) = self.snapshot.names(directory, None, usize::MAX)?;
-        names.sort_unstable();
-        self.cache.insert_names(self.generation, directory, state.revision, &names);
-        Ok((state.revision, names))
-    }
-
-    fn page(
-        &mut self,
-        directory: &str,
-        after: Option<&str>,
-        names_max: usize,
-    ) -> Result<Page, Error> {
-        let own = self.written_in(directory);
-        let deleted = own.values().filter(|put| !**put).count();
-        // One more than can be wanted shows whether it is the last page.
-        let asked = names_max.saturating_add(deleted).saturating_add(1);
-        let (state, mut names) = self.snapshot.names(directory, after, asked)?;
-        let is_all = names.len() < asked;
-        names.retain(|name| own.get(name.as_str()).is_none_or(|put| *put));
-        if is_all {
-            let listed: BTreeSet<&str> = names.iter().map(String::as_str).collect();
-            let put = own.iter().filter(|(name, put)| **put && !listed.contains(*name));
-            let put: Vec<String> = put.map(|(name, _)| (*name).to_owned()).collect();
-            names.extend(put);
-        }
-        let is_last = is_all && names.len() <= names_max;
-        names.truncate(names_max);
-        if is_last {
-            self.work.directories.entry(directory.to_owned()).or_insert(state.revision);
-        }
-        Ok(Page { names, is_last })
-    }
-
-    /// The names in a directory that this transaction has written: true for a put.
-    fn written_in(&self, directory: &str) -> BTreeMap<&str, bool> {
-        let writes = self.work.kept.iter().chain(&self.writes);
-        let writes = writes.filter(|(key, _)| key.directory() == directory);
-        writes.map(|(key, write)| (key.name(), matches!(write, Write::Put(_)))).collect()
-    }
-
-    fn peek_names(&mut self, directory: &str) -> Result<Vec<String>, Error> {
-        let was_noted = self.work.directories.contains_key(directory);
-        let names = self.names(directory)?;
-        if !was_noted {
-            self.work.directories.remove(directory);
-        }
-        Ok(names)
-    }
-
     fn directory_revision(&mut self, directory: &str) -> Result<Revision, Error> {
         Ok(self.snapshot.directory(directory)?.revision)
     }
@@ -503,6 +447,10 @@ impl Snapshot for NoStorage {
     }
 
     fn names(&self, _: &str, _: Option<&str>, _: usize) -> Result<(Directory, Vec<String>), Error> {
+        Err(Error::Sealed)
+    }
+
+    fn listing(&self, _: &str, _: &Listing, _: LineOf<'_>) -> Result<Listing, Error> {
         Err(Error::Sealed)
     }
 

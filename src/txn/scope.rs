@@ -5,7 +5,8 @@ use bytes::Bytes;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 
-use super::{Afterwards, Txn, Write, decode};
+use super::directories::Wanted;
+use super::{Afterwards, Listing, Txn, Write, decode};
 use crate::clock::Timestamp;
 use crate::key::Key;
 use crate::record::{Leadership, Revision, SystemKey};
@@ -226,8 +227,65 @@ impl<'t> Scope<'t> {
     /// # Errors
     /// As [`Self::get`].
     pub fn list(&mut self, directory: &str) -> Result<Vec<String>, Error> {
+        self.list_starting_with(directory, "")
+    }
+
+    /// Those of [`Self::list`] that begin with `start`.
+    ///
+    /// # Errors
+    /// As [`Self::get`].
+    pub fn list_starting_with(
+        &mut self,
+        directory: &str,
+        start: &str,
+    ) -> Result<Vec<String>, Error> {
         let directory = self.directory(directory)?;
-        self.txn.names(&directory)
+        self.txn.names(&directory, Wanted { start, ..Wanted::ALL })
+    }
+
+    /// The first `names_max` of [`Self::list`] that are greater than `after`.
+    ///
+    /// # Errors
+    /// As [`Self::get`].
+    pub fn list_after(
+        &mut self,
+        directory: &str,
+        after: &str,
+        names_max: usize,
+    ) -> Result<Vec<String>, Error> {
+        let directory = self.directory(directory)?;
+        self.txn.names(&directory, Wanted { after, names_max, ..Wanted::ALL })
+    }
+
+    /// The first of `names` that [`Self::list`] has. As that, it notes the directory and no record.
+    ///
+    /// # Errors
+    /// As [`Self::get`].
+    pub fn first_listed<'n>(
+        &mut self,
+        directory: &str,
+        names: impl Iterator<Item = &'n str>,
+    ) -> Result<Option<&'n str>, Error> {
+        let directory = self.directory(directory)?;
+        self.txn.first_listed(&directory, names)
+    }
+
+    /// The name of a record in a directory that has this label; notes the directory and no record.
+    ///
+    /// Labels are kept in memory. So `label_of` must be the same whenever a directory is searched,
+    /// and must give the same for a record that is written again: to delete it and put it in one
+    /// transaction is no more than that.
+    ///
+    /// # Errors
+    /// As [`Self::get`], for any of the directory's records.
+    pub fn name_by_label<T: DeserializeOwned>(
+        &mut self,
+        directory: &str,
+        label: &str,
+        label_of: fn(T) -> String,
+    ) -> Result<Option<String>, Error> {
+        let directory = self.directory(directory)?;
+        self.txn.name_by_label(&directory, label, &|value| decode(value).map(label_of))
     }
 
     /// Up to `names_max` names of a directory, in an order of the store's own: those after a
@@ -292,6 +350,15 @@ impl<'t> Scope<'t> {
     pub fn peek_names(&mut self, directory: &str) -> Result<Vec<String>, Error> {
         let directory = self.directory(directory)?;
         self.txn.peek_names(&directory)
+    }
+
+    /// As [`Self::peek_names`], without this transaction's writes, and not copied.
+    ///
+    /// # Errors
+    /// As [`Self::get`].
+    pub fn peek_listing(&mut self, directory: &str) -> Result<Arc<Listing>, Error> {
+        let directory = self.directory(directory)?;
+        self.txn.stored_names(&directory)
     }
 
     /// The revision of a record, not noted: for caches that are checked by it.

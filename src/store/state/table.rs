@@ -2,7 +2,7 @@
 //! little-endian, but for keys, whose order is that of their bytes.
 
 use std::collections::BTreeMap;
-use std::ops::Bound;
+use std::ops::{Bound, ControlFlow};
 
 use bytes::{Buf as _, BufMut as _, Bytes};
 
@@ -10,9 +10,10 @@ use super::checkpoint::RawRange;
 use super::overlay::Layer;
 use crate::clock::Timestamp;
 use crate::record::{
-    Ciphertext, Directory, Part, Record, RestoreId, Revision, Staged, StoredDirectory, StoredKey,
-    SystemKey,
+    Ciphertext, Directory, Listed, Part, Record, RestoreId, Revision, Staged, StoredDirectory,
+    StoredKey, SystemKey, VisitRecord,
 };
+use crate::store::Error;
 use crate::store::apply::StagedPart;
 use crate::store::{Effects, EntryId};
 
@@ -38,6 +39,20 @@ pub(super) struct Directories;
 pub(super) struct System;
 /// What is staged for a restore. Prefixes 4 and 5 are those of requests.
 pub(super) struct Stage;
+
+impl Records {
+    /// Shows a record as [`Table::encode`] has made it, which is not copied unless it is asked for.
+    pub(super) fn show(
+        key: StoredKey,
+        mut stored: &[u8],
+        visit: &mut VisitRecord<'_>,
+    ) -> Result<ControlFlow<()>, Error> {
+        let damaged = |_| Error::Database("a stored record is damaged".to_owned());
+        let revision = Revision(stored.try_get_u64_le().map_err(damaged)?);
+        let value = &|| Ciphertext::from_sealed(Bytes::copy_from_slice(stored));
+        Ok(visit(key, Listed { revision, value }))
+    }
+}
 
 impl Table for Records {
     type Key = StoredKey;

@@ -78,7 +78,7 @@ fn listed(
 ) -> (Directory, Vec<(StoredKey, Record)>) {
     let mut records = Vec::new();
     let counted = view.list(directory, part, &mut |key, record| {
-        records.push((key, record));
+        records.push((key, Record { revision: record.revision, value: (record.value)() }));
         ControlFlow::Continue(())
     });
     (counted.unwrap(), records)

@@ -11,8 +11,8 @@ use super::table::{Directories, RawKey, Records, Stage, System, TABLES, Table, l
 use super::{Shared, State, unreadable};
 use crate::clock::Timestamp;
 use crate::record::{
-    Changes, Directory, Part, Record, Remembered, RequestId, Revision, Staged, StoredDirectory,
-    StoredKey, SystemKey, View, ViewError, VisitRecord,
+    Changes, Directory, Listed, Part, Record, Remembered, RequestId, Revision, Staged,
+    StoredDirectory, StoredKey, SystemKey, View, ViewError, VisitRecord,
 };
 use crate::store::Error;
 use crate::store::apply::StagedPart;
@@ -87,8 +87,7 @@ impl View for Shared {
             }
         };
         let mut left = part.records_max;
-        let mut show = |key: StoredKey, record: Option<Record>| {
-            let Some(record) = record else { return ControlFlow::Continue(()) };
+        let mut show = |key: StoredKey, record: Listed<'_>| {
             left -= 1;
             let flow = visit(key, record);
             if left == 0 { ControlFlow::Break(()) } else { flow }
@@ -133,8 +132,11 @@ fn merge(
     point: &dyn Point,
     range: StoredRange,
     changed: &ChangedRecords,
-    show: &mut dyn FnMut(StoredKey, Option<Record>) -> ControlFlow<()>,
+    show: &mut VisitRecord<'_>,
 ) -> Result<(), Error> {
+    let show_changed = |(key, record): (StoredKey, &Option<Record>), show: &mut VisitRecord<'_>| {
+        record.as_ref().map_or(ControlFlow::Continue(()), |record| record.show(key, show))
+    };
     let mut changed = changed.iter().peekable();
     let [first, last] = [range.0, range.1].map(|bound| bound.map(|key| Records::key(&key)));
     let range = (first.as_ref().map(RawKey::as_slice), last.as_ref().map(RawKey::as_slice));
@@ -143,23 +145,22 @@ fn merge(
         let key = key.get(1..).and_then(|key| key.try_into().ok()).map(StoredKey);
         let key = key.ok_or_else(|| Error::Database("a stored key is damaged".to_owned()))?;
         while flow.is_continue()
-            && let Some((key, record)) = changed.next_if(|(change, _)| *change < key)
+            && let Some(change) = changed.next_if(|(change, _)| *change < key)
         {
-            flow = show(key, record.clone());
+            flow = show_changed(change, show);
         }
         if flow.is_continue() {
-            let record = match changed.next_if(|(change, _)| *change == key) {
-                Some((_, record)) => record.clone(),
-                None => decode::<Records>(Some(Bytes::copy_from_slice(value)))?,
+            flow = match changed.next_if(|(change, _)| *change == key) {
+                Some(change) => show_changed(change, show),
+                None => Records::show(key, value, show)?,
             };
-            flow = show(key, record);
         }
         Ok(flow)
     })?;
     while flow.is_continue()
-        && let Some((key, record)) = changed.next()
+        && let Some(change) = changed.next()
     {
-        flow = show(key, record.clone());
+        flow = show_changed(change, show);
     }
     Ok(())
 }

@@ -1,4 +1,5 @@
 use super::*;
+use crate::txn::listing::tests::listing_of;
 
 fn key(number: usize) -> Key {
     Key::new(format!("a/{number:06}"))
@@ -33,27 +34,28 @@ fn full_cache_drops_what_was_asked_for_longest_ago() {
 }
 
 #[test]
-fn names_are_kept_while_their_directory_has_the_same_revision_and_room() {
+fn listings_are_kept_while_there_is_room() {
     let cache = RecordCache::default();
-    let kept = |directory: &str| cache.names(directory, Revision(1)).map(|names| names.len());
-    let keep = |directory: &str, names: &[String]| {
-        cache.insert_names(cache.generation(), directory, Revision(1), names);
+    let kept = |directory: &str| cache.listing(directory).map(|listing| listing.lines().count());
+    let keep = |directory: &str, names: &[&str]| {
+        cache.insert_listing(cache.generation(), directory, Arc::new(listing_of(names)));
     };
-    let short = ["a".to_owned(), "b".to_owned()];
-    let long = |bytes: usize| ["a".repeat(bytes - size_of::<String>())];
-    let rest = NAMES_BYTES_MAX - bytes_of(&short);
+    let short = ["a", "b"];
+    let long = |bytes: usize| "a".repeat(bytes - listing_of(&[""]).bytes());
+    let rest = NAMES_BYTES_MAX - listing_of(&short).bytes();
     keep("a/", &short);
     assert_eq!(kept("a/"), Some(2));
-    assert_eq!(cache.names("a/", Revision(2)), None);
-    keep("b/", &long(NAMES_BYTES_MAX + 1));
+    keep("b/", &[&long(NAMES_BYTES_MAX + 1)]);
     assert_eq!((kept("a/"), kept("b/")), (Some(2), None));
     // One that is replaced counts once.
-    keep("b/", &long(rest));
-    keep("b/", &long(rest));
+    keep("b/", &[&long(rest)]);
+    keep("b/", &[&long(rest)]);
     assert_eq!((kept("a/"), kept("b/")), (Some(2), Some(1)));
     keep("c/", &short[..1]);
     assert_eq!((kept("a/"), kept("b/"), kept("c/")), (None, Some(1), Some(1)));
+    let before = cache.generation();
     cache.clear();
+    cache.insert_listing(before, "b/", Arc::new(listing_of(&short)));
     keep("a/", &short);
     assert_eq!((kept("b/"), kept("c/"), kept("a/")), (None, None, Some(2)));
     for number in 0..=DIRECTORIES_MAX {

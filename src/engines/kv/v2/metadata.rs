@@ -186,16 +186,19 @@ impl WriteMetadata {
 
 impl ListMetadata {
     fn names(&self, call: &mut Call<'_>) -> Result<Vec<String>, Error> {
+        let limit = usize::try_from(self.limit).ok().filter(|limit| *limit > 0);
+        let limit = limit.unwrap_or(usize::MAX);
         let mut names = if self.recycled {
             recycled::names(&mut call.storage, &self.path)?
         } else {
-            super::names(&mut call.storage, &self.path, |scope, of| scope.list(of))?
+            super::names(&mut call.storage, &self.path, |scope, of| {
+                scope.list_after(of, &self.after, limit)
+            })?
         };
         if !self.after.is_empty() {
             names.retain(|name| *name > self.after);
         }
-        let limit = usize::try_from(self.limit).ok().filter(|limit| *limit > 0);
-        names.truncate(limit.unwrap_or(usize::MAX));
+        names.truncate(limit);
         Ok(names)
     }
 }
