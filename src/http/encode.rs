@@ -26,9 +26,13 @@ pub(super) struct Encoded {
 }
 
 pub(super) fn outcome(outcome: Result<Reply, Error>, asked: &Asked) -> Encoded {
-    let is_told_by_data = asked.operation.lists() || copies_data(&asked.path);
+    let is_told_by_data = |reply: &Reply| {
+        copies_data(&asked.path) || (asked.operation.lists() && !begins_with_a_key(reply))
+    };
     let outcome = match outcome {
-        Ok(reply) if is_told_by_data => wire::with_data_read(reply).map_err(Error::internal),
+        Ok(reply) if is_told_by_data(&reply) => {
+            wire::with_data_read(reply).map_err(Error::internal)
+        }
         outcome => outcome,
     };
     match outcome {
@@ -135,6 +139,12 @@ fn reply(reply: Reply, asked: &Asked) -> Encoded {
     headers.entry(header::CONTENT_TYPE).or_insert(JSON);
     let body = if status == StatusCode::NO_CONTENT { Bytes::new() } else { body };
     Encoded { status, headers, body }
+}
+
+/// Whether a listing that was forwarded is seen to have keys without being read: to read it and
+/// write it again costs more than the active node has spent on it.
+fn begins_with_a_key(reply: &Reply) -> bool {
+    matches!(&reply.body, Body::Forwarded(data) if data.starts_with(br#"{"keys":[""#))
 }
 
 fn lists_nothing(reply: &Reply, data: Option<&Params>, asked: &Asked) -> bool {

@@ -231,10 +231,22 @@ fn what_a_standby_passes_on_unread_is_answered_as_by_the_active_node() {
         (Operation::Read, "sys/mounts", json!({ "kv/": {}, "data": 1 })),
         (Operation::List, "kv/", json!({ "keys": ["a"] })),
         (Operation::List, "kv/", json!({ "keys": [] })),
+        (Operation::List, "kv/", json!({ "key_info": { "keys": ["a"] }, "keys": [] })),
+        (Operation::List, "sys/policy", json!({ "keys": ["a"] })),
     ] {
         let (reply, asked) = (data(value), asked(operation, path));
         let passed = outcome(Ok(decode_forwarded(encode_reply(&reply)).unwrap()), &asked);
         let own = outcome(Ok(reply), &asked);
         assert_eq!((passed.status, text(&passed)), (own.status, text(&own)), "{path}");
     }
+}
+
+#[test]
+fn a_standby_does_not_read_a_listing_that_has_keys() {
+    let written = crate::request::json::of_value(&json!({ "keys": ["a"] }));
+    // Whoever read it would leave the space out.
+    let reply =
+        Reply { body: Body::Forwarded([&written[..], b" "].concat().into()), ..data(json!({})) };
+    let passed = outcome(Ok(reply), &asked(Operation::List, "kv/"));
+    assert!(text(&passed).contains(r#""data":{"keys":["a"]} ,"#), "{}", text(&passed));
 }
