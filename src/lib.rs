@@ -25,6 +25,7 @@ pub mod sys;
 pub mod engines;
 pub mod framework;
 pub mod mount;
+pub mod mount_table;
 
 // State.
 pub mod backup;

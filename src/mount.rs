@@ -89,6 +89,11 @@ impl MountEntry {
 }
 
 impl Table {
+    /// The table that a path of the API is in, and the path within it.
+    pub fn of(path: &str) -> (Self, &str) {
+        path.strip_prefix("auth/").map_or((Self::Secret, path), |local| (Self::Auth, local))
+    }
+
     /// The directory of its records, below the namespace.
     pub fn directory(self) -> &'static str {
         match self {
@@ -100,6 +105,24 @@ impl Table {
     /// Where a mount's record is stored: its path as one name.
     pub fn key(self, path: &str) -> String {
         [self.directory(), &as_name(path.trim_end_matches('/'))].concat()
+    }
+
+    /// As [`Self::directory`], below `core/`.
+    pub fn directory_in_core(self) -> &'static str {
+        self.directory().trim_start_matches("core/")
+    }
+
+    /// As [`Self::key`], below `core/`.
+    pub fn key_in_core(self, path: &str) -> String {
+        [self.directory_in_core(), &as_name(path.trim_end_matches('/'))].concat()
+    }
+
+    /// The names that a mount at or above a path would have, the longest first. `name` is the path
+    /// as [`as_name`] gives it.
+    pub fn at_or_above(name: &str) -> impl Iterator<Item = &str> {
+        let parts = name.rmatch_indices('%').filter_map(|(at, _)| name.split_at_checked(at));
+        let above = parts.filter(|(_, rest)| rest.starts_with("%2F")).map(|(above, _)| above);
+        std::iter::once(name).chain(above)
     }
 
     /// The path that [`Self::key`] made a name of, with its trailing slash.

@@ -1,14 +1,14 @@
 //! Which mount answers a path: the longest prefix wins, and mounts do not nest.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, PoisonError};
 
 use crate::framework::{Found, Mount};
 use crate::mount::{MountEntry, Table};
 use crate::namespace::{Namespace, ROOT_HOME, ROOT_PLACE};
-use crate::record::Revision;
 use crate::request::{Caller, Error};
-use crate::txn::{Txn, place_of};
+use crate::text::as_name;
+use crate::txn::{Listing, Txn, place_of};
 
 /// Opens a mount of a kind; `None` where there is no such kind.
 pub type Open = dyn Fn(&MountEntry) -> Option<Arc<dyn Mount>> + Send + Sync;
@@ -17,13 +17,13 @@ pub struct Router {
     open: Box<Open>,
     /// `sys/`, which must answer before anything can be read.
     system: (Arc<MountEntry>, Arc<dyn Mount>),
-    /// The mounts' paths as of a revision of each table's directory.
+    /// The mounts' names as of a revision of each table's directory.
     paths: Mutex<Paths>,
     /// What is open, by where it is mounted.
     opened: Mutex<BTreeMap<Place, Opened>>,
 }
 
-/// A namespace's home, a table, and a path in it.
+/// A namespace's home, a table, and a mount's name in it.
 type Place = (String, Table, String);
 
 /// A mount, and what chose it: another uuid or version needs another.
@@ -34,7 +34,7 @@ struct Opened {
 }
 
 /// By a namespace's home.
-type Paths = BTreeMap<(String, Table), (Revision, Arc<BTreeSet<String>>)>;
+type Paths = BTreeMap<(String, Table), Arc<Listing>>;
 
 /// A mount, and the path within it.
 #[derive(Clone)]
@@ -96,10 +96,7 @@ impl Router {
         path: &str,
     ) -> Result<Option<Target>, Error> {
         let home = namespace.uuid.as_str();
-        let (table, local) = match path.strip_prefix("auth/") {
-            Some(local) => (Table::Auth, local),
-            None => (Table::Secret, path),
-        };
+        let (table, local) = Table::of(path);
         let Some(entry) = self.entry(txn, home, table, local)? else {
             return Ok(None);
         };
@@ -125,42 +122,46 @@ impl Router {
         path: &str,
     ) -> Result<Option<Arc<MountEntry>>, Error> {
         let paths = self.paths(txn, home, table)?;
-        let slashed = [path, "/"].concat();
+        let name = as_name(path);
         // Longest first, at a cost that does not grow with the number of mounts.
-        match slashed.rmatch_indices('/').find_map(|(at, _)| paths.get(slashed.get(..=at)?)) {
-            Some(mount) => txn.scope(&place_of(home)).get_shared(&table.key(mount)),
+        match Table::at_or_above(&name).find(|name| paths.contains(name)) {
+            Some(name) => {
+                txn.scope(&place_of(home)).get_shared(&[table.directory(), name].concat())
+            }
             None => Ok(None),
         }
     }
 
-    fn paths(
-        &self,
-        txn: &mut Txn,
-        home: &str,
-        table: Table,
-    ) -> Result<Arc<BTreeSet<String>>, Error> {
+    fn paths(&self, txn: &mut Txn, home: &str, table: Table) -> Result<Arc<Listing>, Error> {
         let place = place_of(home);
         let mut scope = txn.scope(&place);
         let revision = scope.directory_revision(table.directory())?;
         let key = (home.to_owned(), table);
         let cached = self.lock_paths().get(&key).cloned();
-        if let Some((at, paths)) = cached
-            && at == revision
-        {
+        if let Some(paths) = cached.filter(|paths| paths.revision() == revision) {
             return Ok(paths);
         }
-        let names = scope.peek_names(table.directory())?;
-        let paths: BTreeSet<String> = names.iter().map(|name| Table::path_of(name)).collect();
-        let paths = Arc::new(paths);
-        // What is mounted no more would be kept for ever.
-        self.lock_opened()
-            .retain(|(of, other, path), _| of != home || *other != table || paths.contains(path));
+        let paths = scope.peek_listing(table.directory())?;
+        self.close_others(home, table, &paths);
         let mut all = self.lock_paths();
         if all.len() >= TABLES_MAX && !all.contains_key(&key) {
             self.make_room(&mut all);
         }
-        all.insert(key, (revision, paths.clone()));
+        all.insert(key, paths.clone());
         Ok(paths)
+    }
+
+    /// What is mounted no more would be kept for ever.
+    fn close_others(&self, home: &str, table: Table, mounted: &Listing) {
+        // Both are sorted by name.
+        let mut mounted = mounted.lines().peekable();
+        self.lock_opened().retain(|(of, other, name), _| {
+            if of != home || *other != table {
+                return true;
+            }
+            while mounted.next_if(|mounted| *mounted < name.as_str()).is_some() {}
+            mounted.peek() == Some(&name.as_str())
+        });
     }
 
     /// Forgets a namespace's tables and mounts: they are read and opened again when asked for. The
@@ -178,7 +179,7 @@ impl Router {
     /// Where no engine of this program has its type.
     pub fn mount(&self, home: &str, entry: &MountEntry) -> Result<Arc<dyn Mount>, Error> {
         let version = entry.options.get("version").cloned().unwrap_or_default();
-        let key = (home.to_owned(), entry.table, entry.path.clone());
+        let key = (home.to_owned(), entry.table, as_name(entry.path.trim_end_matches('/')));
         let fits = |opened: &&Opened| opened.uuid == entry.uuid && opened.version == version;
         if let Some(opened) = self.lock_opened().get(&key).filter(fits) {
             return Ok(opened.mount.clone());

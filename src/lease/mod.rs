@@ -134,7 +134,12 @@ impl<'s, 't> LeaseStore<'s, 't> {
         if path_and_name(id).is_none() {
             return Ok(None);
         }
-        for mount in MountPlaces::new(self.scope).of_id(id)? {
+        if let Some(mount) = MountPlaces::new(self.scope).of_id(id)?
+            && let Some((state, entry)) = self.get(&mount, id)?
+        {
+            return Ok(Some((mount, state, entry)));
+        }
+        for mount in MountPlaces::new(self.scope).formerly_of_id(id)? {
             if let Some((state, entry)) = self.get(&mount, id)? {
                 return Ok(Some((mount, state, entry)));
             }

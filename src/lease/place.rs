@@ -1,11 +1,12 @@
 use std::sync::Arc;
 
 use crate::mount::{MountEntry, Table};
+use crate::mount_table::MountTable;
 use crate::request::Error;
 use crate::txn::Scope;
 
 /// Which mounts a lease's id, or a prefix of ids, may belong to. A lease keeps its id when its
-/// mount is moved or goes, so former paths count too, as long as the mount has leases.
+/// mount is moved or goes, so former paths count too, until the mount and its leases are gone.
 pub struct MountPlaces<'s, 't> {
     scope: &'s mut Scope<'t>,
 }
@@ -15,20 +16,46 @@ impl<'s, 't> MountPlaces<'s, 't> {
         Self { scope }
     }
 
-    /// The accessors of mounts whose path an id begins with.
+    /// The accessor of the mount whose path an id begins with.
     ///
     /// # Errors
     /// Where the store cannot be read.
-    pub fn of_id(&mut self, id: &str) -> Result<Vec<String>, Error> {
-        self.matching(|path| id.starts_with(path))
+    pub fn of_id(&mut self, id: &str) -> Result<Option<String>, Error> {
+        let (table, local) = Table::of(id);
+        let above = MountTable::new(self.scope).containing(table, local)?;
+        let above = above.filter(|mount| local.starts_with(&mount.path));
+        Ok(above.map(|mount| mount.accessor.clone()))
     }
 
-    /// The accessors of mounts at or below a prefix, or above it.
+    /// The accessors of mounts with a former path that an id begins with. Reads a record for each
+    /// mount that was ever moved.
+    ///
+    /// # Errors
+    /// Where the store cannot be read.
+    pub fn formerly_of_id(&mut self, id: &str) -> Result<Vec<String>, Error> {
+        self.formerly(|path| id.starts_with(path))
+    }
+
+    /// The accessors of mounts that are or were at or below a prefix, or above it.
     ///
     /// # Errors
     /// Where the store cannot be read.
     pub fn under(&mut self, prefix: &str) -> Result<Vec<String>, Error> {
-        self.matching(|path| path.starts_with(prefix) || prefix.starts_with(path))
+        let (table, local) = Table::of(prefix);
+        let mut mounts = MountTable::new(self.scope);
+        let mut near = mounts.entries(table, local)?;
+        let above = mounts.containing(table, local)?;
+        near.extend(above.filter(|mount| !mount.path.starts_with(local)));
+        if table == Table::Secret && "auth/".starts_with(prefix) {
+            near.extend(mounts.entries(Table::Auth, "")?);
+        }
+        let mut accessors: Vec<String> = near.iter().map(|mount| mount.accessor.clone()).collect();
+        for former in self.formerly(|path| path.starts_with(prefix) || prefix.starts_with(path))? {
+            if !accessors.contains(&former) {
+                accessors.push(former);
+            }
+        }
+        Ok(accessors)
     }
 
     /// The mount at a path, as [`MountEntry::api_path`] has it; not noted.
@@ -36,12 +63,8 @@ impl<'s, 't> MountPlaces<'s, 't> {
     /// # Errors
     /// Where the store cannot be read.
     pub fn at(&mut self, path: &str) -> Result<Option<Arc<MountEntry>>, Error> {
-        let (table, local) = match path.strip_prefix("auth/") {
-            Some(local) => (Table::Auth, local),
-            None => (Table::Secret, path),
-        };
-        let key = table.key(local);
-        self.scope.peek_shared(key.strip_prefix("core/").unwrap_or(&key))
+        let (table, local) = Table::of(path);
+        self.scope.peek_shared(&table.key_in_core(local))
     }
 
     /// A mount by its accessor, also one that is gone while it has leases.
@@ -52,17 +75,7 @@ impl<'s, 't> MountPlaces<'s, 't> {
         if let Some(gone) = self.scope.get_shared(&gone_key(accessor))? {
             return Ok(Some(gone));
         }
-        for table in [Table::Secret, Table::Auth] {
-            for name in self.scope.list(directory(table))? {
-                let key = format!("{}{name}", directory(table));
-                // A mount keeps its accessor, and the table is noted: the others need not be.
-                let is_it = |entry: &Arc<MountEntry>| entry.accessor == accessor;
-                if self.scope.peek_shared(&key)?.as_ref().is_some_and(is_it) {
-                    return Ok(self.scope.get_shared(&key)?.filter(is_it));
-                }
-            }
-        }
-        Ok(None)
+        MountTable::new(self.scope).by_accessor(accessor)
     }
 
     /// Keeps the path that a mount is about to leave.
@@ -98,25 +111,11 @@ impl<'s, 't> MountPlaces<'s, 't> {
         self.scope.delete(&former_key(accessor))
     }
 
-    fn matching(&mut self, fits: impl Fn(&str) -> bool) -> Result<Vec<String>, Error> {
+    fn formerly(&mut self, fits: impl Fn(&str) -> bool) -> Result<Vec<String>, Error> {
         let mut accessors = Vec::new();
-        for table in [Table::Secret, Table::Auth] {
-            for name in self.scope.list(directory(table))? {
-                let path = Table::path_of(&name);
-                let path = if table == Table::Auth { format!("auth/{path}") } else { path };
-                if !fits(&path) {
-                    continue;
-                }
-                let key = format!("{}{name}", directory(table));
-                if let Some(entry) = self.scope.get_shared::<MountEntry>(&key)? {
-                    accessors.push(entry.accessor.clone());
-                }
-            }
-        }
         for accessor in self.scope.list(FORMER)? {
             let paths = self.scope.get_shared::<Vec<String>>(&former_key(&accessor))?;
-            let fits = paths.is_some_and(|paths| paths.iter().any(|path| fits(path)));
-            if fits && !accessors.contains(&accessor) {
+            if paths.is_some_and(|paths| paths.iter().any(|path| fits(path))) {
                 accessors.push(accessor);
             }
         }
@@ -127,11 +126,6 @@ impl<'s, 't> MountPlaces<'s, 't> {
 /// The id's last segment, and what stands before it; `None` where it is no lease's.
 pub fn path_and_name(id: &str) -> Option<(&str, &str)> {
     id.rsplit_once('/').filter(|(path, name)| !path.is_empty() && !name.is_empty())
-}
-
-fn directory(table: Table) -> &'static str {
-    let directory = table.directory();
-    directory.strip_prefix("core/").unwrap_or(directory)
 }
 
 fn former_key(accessor: &str) -> String {

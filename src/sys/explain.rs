@@ -6,11 +6,11 @@ use serde_json::{Map, Value, json};
 
 use super::Node;
 use super::capabilities::{Holder, Standing};
-use super::mounts::entries;
+use super::mounts::containing;
 use super::openapi;
 use crate::auth::token::{TokenStore, home};
 use crate::framework::{Access, Call, Route, Seconds};
-use crate::mount::{MountEntry, Table};
+use crate::mount::MountEntry;
 use crate::namespace::Own;
 use crate::policy::{
     self, Capability, Explanation, Policy, Question, ROOT, Refusal, Source, TemplateLimits,
@@ -215,17 +215,10 @@ struct Place {
 }
 
 fn place(call: &mut Call<'_, Node>, path: &str) -> Result<Place, Error> {
-    let (table, local) = match path.strip_prefix("auth/") {
-        Some(local) => (Table::Auth, local),
-        None => (Table::Secret, path),
-    };
-    let slashed = format!("{local}/");
-    let mut entries = entries(call, table)?.into_iter();
-    let found = entries.find(|entry| local.starts_with(&entry.path) || slashed == entry.path);
-    let Some(entry) = found else {
+    let Some(entry) = containing(&mut call.storage, path)? else {
         return Ok(Place { mount: None, access: None });
     };
-    let below = local.strip_prefix(entry.path.as_str()).unwrap_or_default();
+    let below = path.strip_prefix(&entry.api_path()).unwrap_or_default();
     let facts = openapi::routes_of(&entry)?.into_iter();
     let access = facts
         .into_iter()

@@ -1,6 +1,5 @@
 //! What a new cluster starts with: its own mounts, and the root token.
 
-use super::mounts::key;
 use crate::auth::token::{NewToken, TokenEntry, TokenStore};
 use crate::clock::Timestamp;
 use crate::mount::{MountConfig, MountEntry, ROOT_NAMESPACE, Table};
@@ -47,7 +46,7 @@ pub(super) fn write_own_records(
         identity_entry(rng),
         built_in(rng, Table::Auth, "token/", "token", "token based credentials"),
     ] {
-        core.put(&key(entry.table, &entry.path), &entry)?;
+        core.put(&entry.table.key_in_core(&entry.path), &entry)?;
     }
     for (name, text) in policy::TEXTS {
         let stored = StoredPolicy {

@@ -1,6 +1,7 @@
 //! `sys/mounts` and `sys/auth`: two tables, one behaviour.
 
 use std::collections::BTreeMap;
+use std::sync::Arc;
 
 use schemars::JsonSchema;
 use serde::Deserialize;
@@ -15,6 +16,7 @@ use crate::framework::{Call, NoParams, Route};
 use crate::job::{Job, JobKind};
 use crate::lease::MountPlaces;
 use crate::mount::{MountConfig, MountEntry, Table};
+use crate::mount_table::MountTable;
 use crate::namespace::{NamespaceStore, ROOT_HOME};
 use crate::quota::QuotaStore;
 use crate::request::{Error, Reply};
@@ -216,7 +218,7 @@ fn disable(call: &mut Call<'_, Node>, table: Table, path: &str) -> Result<Reply,
 /// From now on the namespace has no such mount, and its tokens are good for nothing; over its
 /// `core/` scope. What is left of it is a job's.
 pub(super) fn leave_namespace(core: &mut Scope<'_>, entry: &MountEntry) -> Result<(), Error> {
-    core.delete(&key(entry.table, &entry.path))?;
+    core.delete(&entry.table.key_in_core(&entry.path))?;
     if entry.table == Table::Auth {
         TokenStore::new(core).disable_mount(&entry.accessor)?;
     }
@@ -230,29 +232,21 @@ pub(super) fn on_its_way(path: &str) -> Error {
     ))
 }
 
-/// All mounts of a table, sorted by path; the table is noted, so that two that would overlap
-/// cannot both be mounted.
+/// All mounts of a table, sorted by path.
 pub(super) fn entries(call: &mut Call<'_, Node>, table: Table) -> Result<Vec<MountEntry>, Error> {
     entries_in(&mut call.storage, table)
 }
 
 /// As [`entries`], of the namespace whose `core/` it is given.
 pub(super) fn entries_in(core: &mut Scope<'_>, table: Table) -> Result<Vec<MountEntry>, Error> {
-    let mut entries = Vec::new();
-    for path in paths(core, table)? {
-        if let Some(entry) = core.get_shared::<MountEntry>(&key(table, &path))? {
-            entries.push(MountEntry::clone(&entry));
-        }
-    }
-    Ok(entries)
+    let entries = MountTable::new(core).entries(table, "")?;
+    Ok(entries.into_iter().map(Arc::unwrap_or_clone).collect())
 }
 
-/// Sorted. The table is noted, but no mount: each would be a condition in the log's entry.
-fn paths(core: &mut Scope<'_>, table: Table) -> Result<Vec<String>, Error> {
-    let names = core.list(table.directory().strip_prefix(CORE).unwrap_or_default())?;
-    let mut paths: Vec<_> = names.iter().map(|name| Table::path_of(name)).collect();
-    paths.sort();
-    Ok(paths)
+/// The mount at a path of the API or above it, over the namespace's `core/` scope.
+pub(super) fn containing(core: &mut Scope<'_>, path: &str) -> Result<Option<MountEntry>, Error> {
+    let (table, local) = Table::of(path);
+    Ok(MountTable::new(core).containing(table, local)?.map(Arc::unwrap_or_clone))
 }
 
 pub(super) fn get(
@@ -269,18 +263,12 @@ pub(super) fn get_in(
     table: Table,
     path: &str,
 ) -> Result<Option<MountEntry>, Error> {
-    let entry = core.get_shared::<MountEntry>(&key(table, path))?;
+    let entry = core.get_shared::<MountEntry>(&table.key_in_core(path))?;
     Ok(entry.map(|entry| MountEntry::clone(&entry)))
 }
 
 pub(super) fn put(call: &mut Call<'_, Node>, entry: &MountEntry) -> Result<(), Error> {
-    call.storage.put(&key(entry.table, &entry.path), entry)
-}
-
-/// Below `core/`, which is this engine's scope.
-pub(super) fn key(table: Table, path: &str) -> String {
-    let key = table.key(path);
-    key.strip_prefix(CORE).map(str::to_owned).unwrap_or(key)
+    call.storage.put(&entry.table.key_in_core(&entry.path), entry)
 }
 
 /// One slash at the end, none in front.
@@ -314,7 +302,8 @@ fn check_reserved(table: Table, path: &str) -> Result<(), Error> {
 }
 
 /// Refuses a path that another mount has, or would be nested with, over the namespace's `core/`
-/// scope. `moved` leaves its own.
+/// scope. `moved` leaves its own. The table is noted, so that two that would overlap cannot both be
+/// mounted.
 pub(super) fn check_free(
     core: &mut Scope<'_>,
     table: Table,
@@ -326,13 +315,13 @@ pub(super) fn check_free(
     if table == Table::Secret && NamespaceStore::new(core).get(name)?.is_some() {
         return Err(Error::BadRequest(format!("existing mount at {name}/")));
     }
-    for other in paths(core, table)? {
-        let nested = other.starts_with(path) || path.starts_with(&other);
-        if nested && moved != Some(other.as_str()) {
-            return Err(Error::BadRequest(format!("path is already in use at {other}")));
-        }
+    let mut mounts = MountTable::new(core);
+    let above = mounts.containing(table, path)?.map(|entry| entry.path.clone());
+    let mut nested = above.into_iter().chain(mounts.paths(table, path)?);
+    match nested.find(|other| moved != Some(other.as_str())) {
+        Some(other) => Err(Error::BadRequest(format!("path is already in use at {other}"))),
+        None => Ok(()),
     }
-    Ok(())
 }
 
 /// As `sys/mounts` shows it.
@@ -433,9 +422,6 @@ fn resolve_kind(
 
 /// Of four thousand million.
 const DRAWS_MAX: usize = 16;
-
-/// The scope of `sys/`, below the namespace.
-const CORE: &str = "core/";
 
 /// Paths of secrets engines that are always there, or are another URL space.
 const RESERVED: &[&str] = &["audit/", "auth/", "cubbyhole/", "identity/", "sys/"];

@@ -4,7 +4,6 @@
 //! answers again. Nothing of it can be deleted meanwhile: neither namespace, nor the mount.
 
 use super::jobs::{Unmounting, leave};
-use super::mounts::key;
 use super::remount::{Status, note_status};
 use crate::auth;
 use crate::engines;
@@ -52,7 +51,7 @@ pub(super) fn step(txn: &mut Txn, moving: &Moving) -> Result<Unmounting, Error> 
         return Ok(Unmounting::Waits);
     }
     let core = format!("{}core/", place_of(&moving.home));
-    let key = key(moving.entry.table, &moving.path);
+    let key = moving.entry.table.key_in_core(&moving.path);
     let Some(arriving) = txn.scope(&core).get::<MountEntry>(&key)? else {
         return Err(Error::internal("a mount is moved to where nothing waits for it"));
     };

@@ -8,13 +8,13 @@ use serde::Deserialize;
 use serde_json::{Map, Value, json};
 
 use super::first::write_own_records;
-use super::mounts::entries;
 use super::{Node, moving};
 use crate::crypto::sha256;
 use crate::framework::{Call, NoParams, Route};
 use crate::identity::check_custom_metadata;
 use crate::job::{Job, JobKind};
 use crate::mount::Table;
+use crate::mount_table::MountTable;
 use crate::namespace::{
     self, Known, NOT_FOUND, Namespace, NamespaceStore, Own, ROOT_HOME, check_name,
 };
@@ -145,12 +145,9 @@ fn create(
     custom_metadata: BTreeMap<String, String>,
 ) -> Result<Namespace, Error> {
     let start = format!("{name}/");
-    if let Some(mount) =
-        entries(call, Table::Secret)?.into_iter().find(|mount| mount.path.starts_with(&start))
-    {
+    if let Some(mount) = MountTable::new(&mut call.storage).paths(Table::Secret, &start)?.first() {
         return Err(Error::BadRequest(format!(
-            "new namespace conflicts with existing mount: {}",
-            mount.path
+            "new namespace conflicts with existing mount: {mount}"
         )));
     }
     let path = format!("{}{start}", Own::of(&mut call.storage)?.path);

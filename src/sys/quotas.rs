@@ -5,7 +5,7 @@ use serde::Deserialize;
 use serde_json::json;
 
 use super::Node;
-use super::mounts::entries_in;
+use super::mounts::containing;
 use super::openapi;
 use crate::framework::{Call, NoParams, Route, Seconds};
 use crate::mount::{MountEntry, Table};
@@ -204,18 +204,11 @@ pub(super) fn place(call: &mut Call<'_, Node>, path: &str) -> Result<Place, Erro
     }
     let namespace::Resolved { namespace: found, path: within, .. } =
         namespace::find(&mut call.storage, path)?;
-    let (table, local) = match within.strip_prefix("auth/") {
-        Some(local) => (Table::Auth, local),
-        None => (Table::Secret, within.as_str()),
-    };
-    let slashed = format!("{local}/");
-    let entries = call.storage.core_of(&found.uuid, |core| entries_in(core, table))?;
-    let mount =
-        entries.into_iter().find(|entry| local.starts_with(&entry.path) || slashed == entry.path);
+    let mount = call.storage.core_of(&found.uuid, |core| containing(core, &within))?;
     let Some(mount) = mount else {
         return Err(Error::BadRequest(format!("invalid mount path {path:?}")));
     };
-    let is_mount = slashed == mount.path || local == mount.path;
+    let is_mount = mount.api_path().starts_with(&within);
     let mut place =
         Place { path: path.to_owned(), namespace: found.path.clone(), mount: Some(mount) };
     if is_mount {

@@ -15,7 +15,7 @@ use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
 use super::mounts::{
-    check_free, drawn_accessor, get_in, is_built_in, key, leave_namespace, normalise, on_its_way,
+    check_free, drawn_accessor, get_in, is_built_in, leave_namespace, normalise, on_its_way,
     unused_accessor,
 };
 use super::{Node, moving};
@@ -127,11 +127,11 @@ async fn remount(call: &mut Call<'_, Node>, input: Remount) -> Result<Reply, Err
 }
 
 fn rename(core: &mut Scope<'_>, mut entry: MountEntry, path: String) -> Result<(), Error> {
-    core.delete(&key(entry.table, &entry.path))?;
+    core.delete(&entry.table.key_in_core(&entry.path))?;
     // Leases keep the ids that their holders know.
     MountPlaces::new(core).moved(&entry)?;
     entry.path = path;
-    core.put(&key(entry.table, &entry.path), &entry)
+    core.put(&entry.table.key_in_core(&entry.path), &entry)
 }
 
 /// To another namespace, where its path is taken from now on.
@@ -148,7 +148,7 @@ fn send(
         let accessor = unused_accessor(core, || own.take().unwrap_or_else(drawn))?;
         let path = to.path.clone();
         let arriving = MountEntry { path, accessor, tainted: true, ..entry.clone() };
-        core.put(&key(arriving.table, &arriving.path), &arriving)
+        core.put(&arriving.table.key_in_core(&arriving.path), &arriving)
     })?;
     let moving = Moving { entry, home: to.namespace.uuid.clone(), path: to.path.clone(), told };
     call.storage.core_of(&from.namespace.uuid, |core| {

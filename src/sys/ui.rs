@@ -4,9 +4,10 @@ use serde_json::{Map, Value, json};
 
 use super::Node;
 use super::capabilities::caller_acl;
-use super::mounts::{MountPath, describe, entries, options};
+use super::mounts::{MountPath, containing, describe, options};
 use crate::framework::{Call, NoParams, Route};
-use crate::mount::{MountEntry, Table};
+use crate::mount::Table;
+use crate::mount_table::MountTable;
 use crate::namespace::NamespaceStore;
 use crate::request::{Error, Reply};
 
@@ -48,7 +49,7 @@ async fn visible_mounts(call: &mut Call<'_, Node>, _: NoParams) -> Result<Reply,
     let mut data = Map::new();
     for (name, table) in [("secret", Table::Secret), ("auth", Table::Auth)] {
         let mut shown = Map::new();
-        for entry in entries(call, table)? {
+        for entry in MountTable::new(&mut call.storage).entries(table, "")? {
             let granted = acl.as_ref().is_some_and(|acl| acl.preflight(&entry.api_path()));
             if granted {
                 shown.insert(entry.path.clone(), describe(&entry));
@@ -76,7 +77,8 @@ async fn mount_of_path(call: &mut Call<'_, Node>, input: MountPath) -> Result<Re
         ))
     };
     let acl = caller_acl(call)?;
-    let entry = containing(call, &input.path)?.ok_or_else(refusal)?;
+    let path = format!("{}/", input.path.trim_matches('/'));
+    let entry = containing(&mut call.storage, &path)?.ok_or_else(refusal)?;
     if !acl.preflight(&entry.api_path()) {
         return Err(refusal());
     }
@@ -85,16 +87,6 @@ async fn mount_of_path(call: &mut Call<'_, Node>, input: MountPath) -> Result<Re
     };
     data.insert("path".into(), entry.api_path().into());
     Ok(Reply::data(data))
-}
-
-fn containing(call: &mut Call<'_, Node>, path: &str) -> Result<Option<MountEntry>, Error> {
-    let path = format!("{}/", path.trim_matches('/'));
-    let (table, local) = match path.strip_prefix("auth/") {
-        Some(local) => (Table::Auth, local),
-        None => (Table::Secret, path.as_str()),
-    };
-    let entries = entries(call, table)?;
-    Ok(entries.into_iter().find(|entry| local.starts_with(&entry.path)))
 }
 
 async fn resultant_acl(call: &mut Call<'_, Node>, _: NoParams) -> Result<Reply, Error> {

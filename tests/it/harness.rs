@@ -9,7 +9,7 @@ use strongroom::audit::{AuditDevice, Broker, Record, Rules, Side, StoredDevice};
 use strongroom::barrier::{Barrier, Keyring, Pasts};
 use strongroom::clock::{Clock, Timestamp};
 use strongroom::framework::{Mount, TtlLimits};
-use strongroom::log::{BoxFuture, MemoryLog, ReplicatedLog as _};
+use strongroom::log::{BoxFuture, MemoryLog, ReplicatedLog};
 use strongroom::mount::{MountConfig, MountEntry, ROOT_NAMESPACE, Table};
 use strongroom::pipeline::{Parts, Pipeline, VALUE_BYTES_MAX};
 use strongroom::record::SystemKey;
@@ -42,15 +42,24 @@ impl Server {
 
     /// Besides what a new cluster has, mounts of the test's own making.
     pub(crate) fn with_mounts(mounts: Vec<(&'static str, Arc<dyn Mount>)>) -> Self {
-        Self::made_of(mounts, Vec::new())
+        Self::made_of(mounts, Vec::new(), |log| log)
     }
 
     /// With audit devices that the configuration declares, which nobody has enabled yet.
     pub(crate) fn declaring(devices: Vec<StoredDevice>) -> Self {
-        Self::made_of(Vec::new(), devices)
+        Self::made_of(Vec::new(), devices, |log| log)
     }
 
-    fn made_of(mounts: Vec<(&'static str, Arc<dyn Mount>)>, declared: Vec<StoredDevice>) -> Self {
+    /// Its requests reach the log through what the test makes of that.
+    pub(crate) fn through(log: impl FnOnce(Arc<MemoryLog>) -> Arc<dyn ReplicatedLog>) -> Self {
+        Self::made_of(Vec::new(), Vec::new(), log)
+    }
+
+    fn made_of(
+        mounts: Vec<(&'static str, Arc<dyn Mount>)>,
+        declared: Vec<StoredDevice>,
+        of_pipeline: impl FnOnce(Arc<MemoryLog>) -> Arc<dyn ReplicatedLog>,
+    ) -> Self {
         let audit = Arc::new(MemoryAudit::default());
         let clock = Arc::new(ManualClock(Mutex::new(START)));
         let log = Arc::new(MemoryLog::default());
@@ -88,7 +97,7 @@ impl Server {
             audit: broker,
             barrier: barrier.clone(),
             clock: clock.clone(),
-            log: log.clone(),
+            log: of_pipeline(log.clone()),
             rng: rng.clone(),
             router,
             ttl: TtlLimits::default(),

@@ -3,19 +3,14 @@
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicUsize, Ordering};
+use std::sync::atomic::Ordering;
 
-use bytes::Bytes;
 use strongroom::barrier::Repeat;
-use strongroom::clock::Timestamp;
 use strongroom::job::{Deleted, delete_tree};
-use strongroom::log::{Point, ReplicatedLog as _};
-use strongroom::record::{
-    Directory, Part, Record, Remembered, RequestId, Revision, Staged, StoredDirectory, StoredKey,
-    SystemKey, View, ViewError, VisitRecord,
-};
+use strongroom::log::ReplicatedLog as _;
 use strongroom::txn::{Page, Scope};
 
+use crate::counting::Counts;
 use crate::harness::{START, Server};
 
 #[test]
@@ -94,6 +89,8 @@ fn page_sees_the_transactions_own_writes() {
         let Page { mut names, is_last } = scope.page("d", None, 3).unwrap();
         names.sort();
         assert_eq!((names, is_last), (vec!["b".into(), "c".into(), "new".into()], true));
+        assert_eq!(scope.list_after("d", "", 2).unwrap(), ["b", "c"]);
+        assert_eq!(scope.list_after("d", "b", 5).unwrap(), ["c", "new"]);
         let page = scope.page("d", None, 2).unwrap();
         assert_eq!((page.names.len(), page.is_last), (2, false), "{page:?}");
         scope.delete("d/b").unwrap();
@@ -132,59 +129,15 @@ fn last_page_alone_conflicts_with_a_name_that_comes_meanwhile() {
 /// Commits what `change` does below `test/`; tells how many records of directories it read.
 fn counted<T>(server: &Server, change: impl FnOnce(&mut Scope<'_>) -> T) -> (T, usize) {
     let barrier = &server.pipeline.barrier;
-    let Point { leadership, view } = server.block_on(server.log.begin()).unwrap();
-    let counting = Arc::new(Counting { view, listed: AtomicUsize::new(0) });
-    let point = Point { leadership, view: counting.clone() };
+    let counts = Arc::new(Counts::default());
+    let point = counts.of(server.block_on(server.log.begin()).unwrap());
     let mut txn = barrier.begin(point, START).unwrap();
     let done = change(&mut txn.scope("test/"));
     if let Some(batch) = txn.into_batch().unwrap() {
         let entry = barrier.seal(batch, Repeat::default()).unwrap();
         server.block_on(server.log.propose(entry)).unwrap();
     }
-    (done, counting.listed.load(Ordering::Relaxed))
-}
-
-struct Counting {
-    view: Arc<dyn View>,
-    listed: AtomicUsize,
-}
-
-impl View for Counting {
-    fn get(&self, key: &StoredKey) -> Result<Option<Record>, ViewError> {
-        self.view.get(key)
-    }
-
-    fn list(
-        &self,
-        directory: &StoredDirectory,
-        part: Part,
-        visit: &mut VisitRecord<'_>,
-    ) -> Result<Directory, ViewError> {
-        self.view.list(directory, part, &mut |key, record| {
-            self.listed.fetch_add(1, Ordering::Relaxed);
-            visit(key, record)
-        })
-    }
-
-    fn directory(&self, directory: &StoredDirectory) -> Result<Directory, ViewError> {
-        self.view.directory(directory)
-    }
-
-    fn system(&self, key: SystemKey) -> Result<Option<(Revision, Bytes)>, ViewError> {
-        self.view.system(key)
-    }
-
-    fn staged(&self) -> Result<Option<Staged>, ViewError> {
-        self.view.staged()
-    }
-
-    fn recall(&self, id: &RequestId, step: u32, time: Timestamp) -> Result<Remembered, ViewError> {
-        self.view.recall(id, step, time)
-    }
-
-    fn time(&self) -> Result<Timestamp, ViewError> {
-        self.view.time()
-    }
+    (done, counts.listed.load(Ordering::Relaxed))
 }
 
 const RECORDS: usize = 200;

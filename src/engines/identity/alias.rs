@@ -77,7 +77,7 @@ async fn write(call: &mut Call<'_>, input: Write) -> Result<Reply, Error> {
         }
     };
     if !input.mount_accessor.is_empty() {
-        Mounts::read(&mut call.storage)?.of(&input.mount_accessor)?;
+        shown::mount(&mut call.storage, &input.mount_accessor)?;
     }
     match owner {
         Some((owner, id)) => change(call, &owner, &id, input),
@@ -87,7 +87,7 @@ async fn write(call: &mut Call<'_>, input: Write) -> Result<Reply, Error> {
 
 fn create(call: &mut Call<'_>, input: Write) -> Result<Reply, Error> {
     let canonical_id = canonical(&input);
-    let local = Mounts::read(&mut call.storage)?.of(&input.mount_accessor)?.local;
+    let local = shown::mount(&mut call.storage, &input.mount_accessor)?.local;
     let mut identities = IdentityStore::new(&mut call.storage);
     let before =
         if canonical_id.is_empty() { None } else { Some(entity(&mut identities, &canonical_id)?) };
@@ -189,7 +189,7 @@ async fn read(call: &mut Call<'_>, input: Id) -> Result<Reply, Error> {
     let owner = IdentityStore::new(&mut call.storage).entity_by_alias_id(&input.id)?;
     let owner = owner.ok_or(Error::NotFound)?;
     let alias = owner.aliases.iter().find(|alias| alias.id == input.id).ok_or(Error::NotFound)?;
-    let mounts = Mounts::read(&mut call.storage)?;
+    let mounts = Mounts::of(&mut call.storage, [alias])?;
     let mut data = shown::alias(alias, &owner.id, &mounts);
     data.insert("namespace_id".into(), shown::namespace_id(&mut call.storage)?);
     Ok(Reply::data(data))
@@ -206,14 +206,16 @@ async fn delete(call: &mut Call<'_>, input: Id) -> Result<Reply, Error> {
 }
 
 async fn list(call: &mut Call<'_>, _: NoParams) -> Result<Reply, Error> {
-    let mounts = Mounts::read(&mut call.storage)?;
     let mut identities = IdentityStore::new(&mut call.storage);
     let ids = identities.alias_ids()?;
-    let mut key_info = Map::new();
+    let mut owners = Vec::new();
     for id in &ids {
-        if let Some(owner) = identities.entity_by_alias_id(id)?
-            && let Some(alias) = owner.aliases.iter().find(|alias| alias.id == *id)
-        {
+        owners.extend(identities.entity_by_alias_id(id)?.map(|owner| (id, owner)));
+    }
+    let mounts = Mounts::of(&mut call.storage, owners.iter().flat_map(|(_, one)| &one.aliases))?;
+    let mut key_info = Map::new();
+    for (id, owner) in owners {
+        if let Some(alias) = owner.aliases.iter().find(|alias| alias.id == *id) {
             let info = shown::alias_in_listing(alias, &owner.id, &mounts);
             key_info.insert(id.clone(), Value::Object(info));
         }

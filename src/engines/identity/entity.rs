@@ -177,14 +177,15 @@ async fn list_names(call: &mut Call<'_>, _: NoParams) -> Result<Reply, Error> {
 }
 
 async fn list_ids(call: &mut Call<'_>, _: NoParams) -> Result<Reply, Error> {
-    let mounts = Mounts::read(&mut call.storage)?;
     let mut identities = IdentityStore::new(&mut call.storage);
     let ids = identities.entity_ids()?;
-    let mut key_info = Map::new();
+    let mut entities = Vec::new();
     for id in &ids {
-        let Some(entity) = identities.entity(id)? else {
-            continue;
-        };
+        entities.extend(identities.entity(id)?.map(|entity| (id, entity)));
+    }
+    let mounts = Mounts::of(&mut call.storage, entities.iter().flat_map(|(_, one)| &one.aliases))?;
+    let mut key_info = Map::new();
+    for (id, entity) in entities {
         let mut info = Map::new();
         if !entity.aliases.is_empty() {
             let aliases = entity.aliases.iter();
@@ -223,7 +224,8 @@ async fn merge(call: &mut Call<'_>, input: MergeInput) -> Result<Reply, Error> {
 
 /// A refusal that tells in `data` what is to be decided.
 fn clash(call: &mut Call<'_>, clashes: &[Clash]) -> Result<Reply, Error> {
-    let mounts = Mounts::read(&mut call.storage)?;
+    let aliases = clashes.iter().flat_map(|clash| [&clash.to_alias, &clash.from_alias]);
+    let mounts = Mounts::of(&mut call.storage, aliases)?;
     let mut problems = vec![
         "toEntity and at least one fromEntity have aliases with the same mount accessor, repeat \
          the merge request specifying exactly one fromEntity, clashes: "

@@ -151,14 +151,16 @@ async fn list_names(call: &mut Call<'_>, _: NoParams) -> Result<Reply, Error> {
 }
 
 async fn list_ids(call: &mut Call<'_>, _: NoParams) -> Result<Reply, Error> {
-    let mounts = Mounts::read(&mut call.storage)?;
     let mut identities = IdentityStore::new(&mut call.storage);
     let ids = identities.group_ids()?;
-    let mut key_info = Map::new();
+    let mut groups = Vec::new();
     for id in &ids {
-        let Some(group) = identities.group(id)? else {
-            continue;
-        };
+        groups.extend(identities.group(id)?.map(|group| (id, group)));
+    }
+    let mounts = Mounts::of(&mut call.storage, groups.iter().flat_map(|(_, one)| &one.alias))?;
+    let mut identities = IdentityStore::new(&mut call.storage);
+    let mut key_info = Map::new();
+    for (id, group) in groups {
         let mut info = Map::new();
         if let Some(alias) = &group.alias {
             info.insert("alias".into(), shown::alias_in_brief(alias, &mounts));

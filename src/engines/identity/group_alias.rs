@@ -60,7 +60,7 @@ async fn write(call: &mut Call<'_>, input: Write) -> Result<Reply, Error> {
     if input.mount_accessor.is_empty() {
         return Err(Error::bad_request("missing mount_accessor"));
     }
-    let local = Mounts::read(&mut call.storage)?.of(&input.mount_accessor)?.local;
+    let local = shown::mount(&mut call.storage, &input.mount_accessor)?.local;
     let (rng, now) = (call.rng, call.now);
     let mut identities = IdentityStore::new(&mut call.storage);
     let taken = identities.group_by_alias(&input.mount_accessor, &input.name)?;
@@ -115,7 +115,7 @@ async fn read(call: &mut Call<'_>, input: Id) -> Result<Reply, Error> {
     let owner = IdentityStore::new(&mut call.storage).group_by_alias_id(&input.id)?;
     let owner = owner.ok_or(Error::NotFound)?;
     let alias = owner.alias.as_ref().ok_or(Error::NotFound)?;
-    let mounts = Mounts::read(&mut call.storage)?;
+    let mounts = Mounts::of(&mut call.storage, [alias])?;
     let mut data = shown::alias(alias, &owner.id, &mounts);
     data.insert("namespace_id".into(), shown::namespace_id(&mut call.storage)?);
     Ok(Reply::data(data))
@@ -132,14 +132,16 @@ async fn delete(call: &mut Call<'_>, input: Id) -> Result<Reply, Error> {
 }
 
 async fn list(call: &mut Call<'_>, _: NoParams) -> Result<Reply, Error> {
-    let mounts = Mounts::read(&mut call.storage)?;
     let mut identities = IdentityStore::new(&mut call.storage);
     let ids = identities.group_alias_ids()?;
-    let mut key_info = Map::new();
+    let mut owners = Vec::new();
     for id in &ids {
-        if let Some(owner) = identities.group_by_alias_id(id)?
-            && let Some(alias) = &owner.alias
-        {
+        owners.extend(identities.group_by_alias_id(id)?.map(|owner| (id, owner)));
+    }
+    let mounts = Mounts::of(&mut call.storage, owners.iter().flat_map(|(_, one)| &one.alias))?;
+    let mut key_info = Map::new();
+    for (id, owner) in owners {
+        if let Some(alias) = &owner.alias {
             let info = shown::alias_in_listing(alias, &owner.id, &mounts);
             key_info.insert(id.clone(), Value::Object(info));
         }

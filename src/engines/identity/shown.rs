@@ -6,42 +6,43 @@ use std::sync::Arc;
 use serde_json::{Map, Value, json};
 
 use crate::identity::{Alias, Entity, Group, IdentityStore, bare};
-use crate::mount::{MountEntry, Table};
+use crate::mount::MountEntry;
+use crate::mount_table::MountTable;
 use crate::namespace::Own;
 use crate::request::Error;
 use crate::txn::Scope;
 
-/// The mounts of the namespace, by accessor.
-pub(super) struct Mounts(BTreeMap<String, Arc<MountEntry>>);
+/// The mount that an alias is to be of.
+///
+/// # Errors
+/// [`Error::BadRequest`] where nothing is mounted by this accessor.
+pub(super) fn mount(core: &mut Scope<'_>, accessor: &str) -> Result<Arc<MountEntry>, Error> {
+    let mount = MountTable::new(core).by_accessor(accessor)?;
+    mount.ok_or_else(|| Error::BadRequest(format!("invalid mount accessor {accessor:?}")))
+}
+
+/// The mounts of the aliases that are shown, by accessor; `None`: it is gone.
+pub(super) struct Mounts(BTreeMap<String, Option<Arc<MountEntry>>>);
 
 impl Mounts {
     /// # Errors
     /// Where the store cannot be read.
-    pub(super) fn read(core: &mut Scope<'_>) -> Result<Self, Error> {
+    pub(super) fn of<'a>(
+        core: &mut Scope<'_>,
+        aliases: impl IntoIterator<Item = &'a Alias>,
+    ) -> Result<Self, Error> {
         let mut mounts = BTreeMap::new();
-        for table in [Table::Auth, Table::Secret] {
-            let directory = table.directory().strip_prefix("core/").unwrap_or_default();
-            for name in core.list(directory)? {
-                let entry = core.get_shared::<MountEntry>(&format!("{directory}{name}"))?;
-                if let Some(entry) = entry {
-                    mounts.insert(entry.accessor.clone(), entry);
-                }
+        for Alias { mount_accessor: accessor, .. } in aliases {
+            if !mounts.contains_key(accessor) {
+                mounts.insert(accessor.clone(), MountTable::new(core).by_accessor(accessor)?);
             }
         }
         Ok(Self(mounts))
     }
 
-    /// # Errors
-    /// [`Error::BadRequest`] where nothing is mounted by this accessor.
-    pub(super) fn of(&self, accessor: &str) -> Result<&MountEntry, Error> {
-        let mount = self.0.get(accessor).map(Arc::as_ref);
-        mount.ok_or_else(|| Error::BadRequest(format!("invalid mount accessor {accessor:?}")))
-    }
-
     fn path_and_kind(&self, accessor: &str) -> (String, &str) {
-        self.0
-            .get(accessor)
-            .map_or_else(Default::default, |mount| (mount.api_path(), mount.kind.as_str()))
+        let mount = self.0.get(accessor).and_then(Option::as_ref);
+        mount.map_or_else(Default::default, |mount| (mount.api_path(), mount.kind.as_str()))
     }
 }
 
@@ -96,7 +97,7 @@ pub(super) fn alias_in_brief(alias: &Alias, mounts: &Mounts) -> Value {
 /// # Errors
 /// Where the store cannot be read.
 pub(super) fn entity(core: &mut Scope<'_>, entity: &Entity) -> Result<Map<String, Value>, Error> {
-    let mounts = Mounts::read(core)?;
+    let mounts = Mounts::of(core, &entity.aliases)?;
     let who = IdentityStore::new(core).who(&entity.id, None)?.ok_or(Error::NotFound)?;
     let of = |alias_: &Alias| Value::Object(alias(alias_, &entity.id, &mounts));
     let all = who.all_groups.keys();
@@ -122,7 +123,7 @@ pub(super) fn entity(core: &mut Scope<'_>, entity: &Entity) -> Result<Map<String
 /// # Errors
 /// Where the store cannot be read.
 pub(super) fn group(core: &mut Scope<'_>, group: &Group) -> Result<Map<String, Value>, Error> {
-    let mounts = Mounts::read(core)?;
+    let mounts = Mounts::of(core, &group.alias)?;
     let members = IdentityStore::new(core).member_ids(&group.id)?;
     let shown = |ids: &BTreeSet<String>| list_or_null(ids.iter().map(|id| bare(id).to_owned()));
     let mut alias =

@@ -9,12 +9,12 @@ mod tree;
 
 use super::Node;
 use super::capabilities::Grants;
-use super::mounts::entries;
+use super::mounts::{containing, entries};
 use crate::engines::kv::{self, Part};
 use crate::framework::{Call, Route};
 use crate::mount::{MountEntry, Table};
 use crate::request::{Error, Operation, Params};
-use crate::txn::check_path;
+use crate::txn::{Scope, check_path};
 
 pub(super) fn routes() -> Vec<Route<Node>> {
     vec![
@@ -41,7 +41,11 @@ pub(super) fn routes() -> Vec<Route<Node>> {
 /// The key-value mounts of the namespace, sorted by path.
 fn mounts(call: &mut Call<'_, Node>) -> Result<Vec<MountEntry>, Error> {
     let all = entries(call, Table::Secret)?.into_iter();
-    Ok(all.filter(|entry| entry.kind == "kv" && !entry.tainted).collect())
+    Ok(all.filter(is_key_value).collect())
+}
+
+fn is_key_value(entry: &MountEntry) -> bool {
+    entry.table == Table::Secret && entry.kind == "kv" && !entry.tainted
 }
 
 /// The mount that a path is in, and the path within it.
@@ -60,11 +64,13 @@ struct Place {
 }
 
 impl Place {
-    fn find(mounts: &[MountEntry], grants: &Grants, path: &str) -> Result<Self, Error> {
+    fn find(core: &mut Scope<'_>, grants: &Grants, path: &str) -> Result<Self, Error> {
         let path = path.trim_start_matches('/');
         check_path(path)?;
-        let (entry, below) = mount_of(mounts, path).ok_or_else(|| no_mount(grants, path))?;
-        Ok(Self { entry: entry.clone(), below })
+        let entry = containing(core, path)?.filter(is_key_value);
+        let entry = entry.ok_or_else(|| no_mount(grants, path))?;
+        let below = path.strip_prefix(entry.path.as_str()).unwrap_or_default().to_owned();
+        Ok(Self { entry, below })
     }
 
     fn api(&self, part: Part) -> String {

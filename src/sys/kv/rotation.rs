@@ -6,7 +6,7 @@ use serde_json::{Map, Value};
 
 use super::super::Node;
 use super::super::capabilities::caller_acl;
-use super::{Place, demand, mounts};
+use super::{Place, demand};
 use crate::engines::kv::{self, Part, Rotation};
 use crate::framework::{Call, Seconds};
 use crate::request::{Error, Operation, Params, Reply};
@@ -131,7 +131,7 @@ fn place(
     needed: &[(Operation, Part)],
 ) -> Result<Place, Error> {
     let grants = caller_acl(call)?;
-    let place = Place::find(&mounts(call)?, &grants, path)?;
+    let place = Place::find(&mut call.storage, &grants, path)?;
     for (operation, part) in needed {
         demand(&grants, *operation, &place.api(*part), &Params::new())?;
     }

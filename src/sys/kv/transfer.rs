@@ -6,7 +6,7 @@ use serde_json::json;
 
 use super::super::Node;
 use super::super::capabilities::{Grants, caller_acl};
-use super::{Place, demand, mounts};
+use super::{Place, demand};
 use crate::engines::kv::{self, Carried, Data, Part};
 use crate::framework::Call;
 use crate::mount::MountEntry;
@@ -49,8 +49,8 @@ fn transfer(call: &mut Call<'_, Node>, input: &Transfer, source: Source) -> Resu
         return Err(Error::bad_request("both `from` and `to` must be given, with their mounts"));
     }
     let grants = caller_acl(call)?;
-    let mounts = mounts(call)?;
-    let [from, to] = [&input.from, &input.to].map(|path| Place::find(&mounts, &grants, path));
+    let [from, to] =
+        [&input.from, &input.to].map(|path| Place::find(&mut call.storage, &grants, path));
     let (from, to) = (from?, to?);
     if kv::is_versioned(&from.entry) && !kv::is_versioned(&to.entry) {
         return Err(Error::BadRequest(format!(

@@ -53,7 +53,7 @@ async fn a_new_mount_depends_on_its_table_and_not_on_each_other_mount() {
         let mut txn = barrier.begin(log.begin().await.unwrap(), Timestamp(1)).unwrap();
         check_free(&mut txn.core(), entry.table, &entry.path, None).unwrap();
         unused_accessor(&mut txn.core(), || entry.accessor.clone()).unwrap();
-        txn.core().put(&key(entry.table, &entry.path), &entry).unwrap();
+        txn.core().put(&entry.table.key_in_core(&entry.path), &entry).unwrap();
         let batch = txn.into_batch().unwrap().unwrap();
         assert!(batch.directories.keys().any(|noted| noted.ends_with(entry.table.directory())));
         conditions.push(batch.reads.len());

@@ -1,0 +1,97 @@
+//! A state that counts what is asked of it.
+
+use std::sync::Arc;
+use std::sync::atomic::{AtomicUsize, Ordering};
+
+use bytes::Bytes;
+use strongroom::clock::Timestamp;
+use strongroom::log::{BoxFuture, LogError, MemoryLog, Point, ReplicatedLog};
+use strongroom::record::{
+    Applied, Directory, Listed, Part, Record, Remembered, RequestId, Revision, Staged,
+    StoredDirectory, StoredKey, SystemKey, View, ViewError, VisitRecord,
+};
+
+use crate::harness::Server;
+
+#[derive(Default)]
+pub(crate) struct Counts {
+    /// Records of directories that were passed.
+    pub(crate) listed: AtomicUsize,
+    /// Records that were looked up, and those of directories whose values were taken.
+    pub(crate) read: AtomicUsize,
+}
+
+impl Counts {
+    /// One whose requests are counted here.
+    pub(crate) fn server(self: &Arc<Self>) -> Server {
+        Server::through(|log| Arc::new(CountingLog { log, counts: self.clone() }))
+    }
+
+    /// The same point, counted here. It tells of no changes: so each revision is looked up.
+    pub(crate) fn of(self: &Arc<Self>, Point { leadership, view }: Point) -> Point {
+        Point { leadership, view: Arc::new(CountingView { view, counts: self.clone() }) }
+    }
+}
+
+struct CountingLog {
+    log: Arc<MemoryLog>,
+    counts: Arc<Counts>,
+}
+
+impl ReplicatedLog for CountingLog {
+    fn begin(&self) -> BoxFuture<'_, Result<Point, LogError>> {
+        Box::pin(async { Ok(self.counts.of(self.log.begin().await?)) })
+    }
+
+    fn propose(&self, entry: Bytes) -> BoxFuture<'_, Result<Applied, LogError>> {
+        self.log.propose(entry)
+    }
+}
+
+struct CountingView {
+    view: Arc<dyn View>,
+    counts: Arc<Counts>,
+}
+
+impl View for CountingView {
+    fn get(&self, key: &StoredKey) -> Result<Option<Record>, ViewError> {
+        self.counts.read.fetch_add(1, Ordering::Relaxed);
+        self.view.get(key)
+    }
+
+    fn list(
+        &self,
+        directory: &StoredDirectory,
+        part: Part,
+        visit: &mut VisitRecord<'_>,
+    ) -> Result<Directory, ViewError> {
+        self.view.list(directory, part, &mut |key, record| {
+            self.counts.listed.fetch_add(1, Ordering::Relaxed);
+            let value = &|| {
+                self.counts.read.fetch_add(1, Ordering::Relaxed);
+                (record.value)()
+            };
+            visit(key, Listed { revision: record.revision, value })
+        })
+    }
+
+    fn directory(&self, directory: &StoredDirectory) -> Result<Directory, ViewError> {
+        self.view.directory(directory)
+    }
+
+    fn system(&self, key: SystemKey) -> Result<Option<(Revision, Bytes)>, ViewError> {
+        self.view.system(key)
+    }
+
+    fn staged(&self) -> Result<Option<Staged>, ViewError> {
+        self.view.staged()
+    }
+
+    fn recall(&self, id: &RequestId, step: u32, time: Timestamp) -> Result<Remembered, ViewError> {
+        self.view.recall(id, step, time)
+    }
+
+    fn time(&self) -> Result<Timestamp, ViewError> {
+        self.view.time()
+    }
+}
