@@ -85,7 +85,7 @@ const CLIENTS: [usize; 2] = [16, 64];
 
 const STANDBY: Goal = Goal::Standby(1.5);
 
-const GOALS: [(&str, &[Goal]); 5] = [
+const GOALS: [(&str, &[Goal]); 7] = [
     (
         "kv-write",
         &[
@@ -100,4 +100,7 @@ const GOALS: [(&str, &[Goal]); 5] = [
     ("encrypt", &[Goal::Rate("bao", 6.0), STANDBY]),
     ("token-create", &[Goal::Rate("bao", 15.0), STANDBY]),
     ("approle-login", &[Goal::Rate("bao", 15.0), STANDBY]),
+    // Of all work, these cost a standby most: they are long.
+    ("kv-list", &[STANDBY]),
+    ("encrypt-100", &[STANDBY]),
 ];

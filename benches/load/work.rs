@@ -25,6 +25,8 @@ pub(crate) enum Need {
     Roles,
     Keys,
     Authority,
+    Entity,
+    Lease,
     Database,
 }
 
@@ -45,6 +47,12 @@ pub(crate) const WORKS: &[Work] = &[
         need: Need::Names,
         ask: |_, _, _| (Method::GET, "plain/names?list=true".into(), Bytes::new()),
     },
+    // The command line asks this before each `kv get` and `kv put`.
+    Work {
+        name: "kv-preflight",
+        need: Need::Secrets,
+        ask: |_, _, _| (Method::GET, "sys/internal/ui/mounts/secret/read/0".into(), Bytes::new()),
+    },
     Work {
         name: "token-create",
         need: Need::Tokens,
@@ -59,6 +67,16 @@ pub(crate) const WORKS: &[Work] = &[
         name: "approle-login",
         need: Need::Roles,
         ask: |prepared, _, _| post("auth/approle/login", &prepared.login),
+    },
+    Work {
+        name: "entity-read",
+        need: Need::Entity,
+        ask: |_, _, _| (Method::GET, "identity/entity/name/load".into(), Bytes::new()),
+    },
+    Work {
+        name: "lease-lookup",
+        need: Need::Lease,
+        ask: |prepared, _, _| post("sys/leases/lookup", &prepared.lease),
     },
     Work {
         name: "encrypt",
@@ -125,6 +143,7 @@ pub(crate) struct Prepared {
     plaintexts: Bytes,
     input: Bytes,
     certificate: Bytes,
+    lease: Bytes,
 }
 
 impl Prepared {
@@ -165,8 +184,14 @@ impl Prepared {
         if options.needs(Need::Keys) {
             prepared.keys(cluster).await;
         }
-        if options.needs(Need::Authority) {
+        if options.needs(Need::Entity) {
+            entity(cluster).await;
+        }
+        if options.needs(Need::Authority) || options.needs(Need::Lease) {
             prepared.certificate = authority(cluster).await;
+        }
+        if options.needs(Need::Lease) {
+            prepared.lease = leased_certificate(cluster).await;
         }
         if let Some(database) = database {
             connect(cluster, database).await;
@@ -208,6 +233,25 @@ async fn authority(cluster: &Cluster) -> Bytes {
     let role = json!({ "allow_any_name": true, "key_type": "ec", "key_bits": 256, "ttl": "1h" });
     cluster.write("pki/roles/load", &role).await;
     bytes(&json!({ "common_name": "app.example.com" }))
+}
+
+async fn leased_certificate(cluster: &Cluster) -> Bytes {
+    let role =
+        json!({ "allow_any_name": true, "key_type": "ec", "ttl": "24h", "generate_lease": true });
+    cluster.write("pki/roles/leased", &role).await;
+    let issued = cluster.write("pki/issue/leased", &json!({ "common_name": "leased" })).await;
+    bytes(&json!({ "lease_id": issued["lease_id"] }))
+}
+
+/// With an alias.
+async fn entity(cluster: &Cluster) {
+    cluster.write("sys/auth/userpass", &json!({ "type": "userpass" })).await;
+    let (_, mount) =
+        cluster.nodes[0].call(Method::GET, "sys/auth/userpass", &cluster.token, None).await;
+    let entity = cluster.write("identity/entity", &json!({ "name": "load" })).await;
+    let (id, accessor) = (&entity["data"]["id"], &mount["data"]["accessor"]);
+    let alias = json!({ "name": "load", "canonical_id": id, "mount_accessor": accessor });
+    cluster.write("identity/entity-alias", &alias).await;
 }
 
 async fn connect(cluster: &Cluster, database: &Postgres) {
