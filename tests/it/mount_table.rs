@@ -1,12 +1,18 @@
 //! Mounts are found by what is kept in memory of their tables: that follows each change.
 
+use std::sync::Arc;
+
 use serde_json::json;
+use strongroom::barrier::Repeat;
 use strongroom::lease::MountPlaces;
+use strongroom::log::ReplicatedLog as _;
 use strongroom::mount::{MountEntry, Table};
 use strongroom::mount_table::MountTable;
-use strongroom::txn::Scope;
+use strongroom::namespace::Namespace;
+use strongroom::record::Applied;
+use strongroom::txn::{Scope, Txn};
 
-use crate::harness::{Server, data};
+use crate::harness::{START, Server, data};
 
 const CORE: &str = "root/core/";
 
@@ -111,10 +117,55 @@ fn a_transaction_finds_mounts_where_it_has_put_them() {
         let entry = core.get::<MountEntry>("mounts/a").unwrap().unwrap();
         core.delete("mounts/a").unwrap();
         assert_eq!((path_of(core, &accessor), containing(core, "a/x")), (None, None));
+        let by_label = core.name_by_label("mounts", &accessor, |mount: MountEntry| mount.accessor);
+        assert_eq!(by_label.unwrap(), None);
         core.put("mounts/a2", &MountEntry { path: "a2/".into(), ..entry }).unwrap();
         assert_eq!(path_of(core, &accessor).unwrap(), "a2/");
         assert_eq!(containing(core, "a2/x").unwrap(), "a2/");
         assert_eq!(MountTable::new(core).paths(Table::Secret, "a").unwrap(), ["a2/"]);
         assert!(MountTable::new(core).paths(Table::Secret, "b").unwrap().is_empty());
     });
+}
+
+/// Else two mounts could be made at once of which one is in the other.
+#[test]
+fn what_was_not_found_must_not_come_before_the_transaction_commits() {
+    let searches: [fn(&mut Scope<'_>); 3] = [
+        |core| assert_eq!(containing(core, "a/b/"), None),
+        |core| assert!(MountTable::new(core).paths(Table::Secret, "a").unwrap().is_empty()),
+        |core| assert_eq!(path_of(core, "kv_0"), None),
+    ];
+    for (number, search) in searches.into_iter().enumerate() {
+        let server = Server::new();
+        let mut txn = begin(&server);
+        search(&mut txn.scope(CORE));
+        txn.scope("test/").put("x", &1).unwrap();
+        mount(&server, "a");
+        let batch = txn.into_batch().unwrap().unwrap();
+        let entry = server.pipeline.barrier.seal(batch, Repeat::default()).unwrap();
+        let applied = server.block_on(server.log.propose(entry)).unwrap();
+        assert_ne!(applied, Applied::Committed, "{number}");
+    }
+}
+
+#[test]
+fn an_engine_stays_open_until_its_own_mount_goes() {
+    let server = Server::new();
+    // As names, these are in another order.
+    let paths = ["a-b", "a/b", "a/c", "b", "auth/a"];
+    for path in paths {
+        mount(&server, path);
+    }
+    let engine = |path: &str| {
+        let target = server.pipeline.router.resolve(&mut begin(&server), &Namespace::root(), path);
+        Arc::downgrade(&target.unwrap().unwrap().mount)
+    };
+    let engines = paths.map(engine);
+    server.delete("sys/mounts/a/c").unwrap();
+    engine("b");
+    assert_eq!(engines.map(|engine| engine.strong_count()), [1, 1, 0, 1, 1]);
+}
+
+fn begin(server: &Server) -> Txn {
+    server.pipeline.barrier.begin(server.block_on(server.log.begin()).unwrap(), START).unwrap()
 }
