@@ -104,8 +104,10 @@ impl Txn {
     fn with_own(&self, directory: &str, stored: &Listing, wanted: Wanted<'_>) -> Vec<String> {
         let Wanted { start, after, names_max } = wanted;
         let own = self.written_in(directory);
-        let kept = stored.starting_with(start, after).filter(|name| !own.contains_key(name));
-        let mut names: Vec<String> = kept.take(names_max).map(str::to_owned).collect();
+        let found = stored.starting_with(start, after);
+        let mut names = Vec::with_capacity(found.len().min(names_max));
+        let kept = found.filter(|name| !own.contains_key(name));
+        names.extend(kept.take(names_max).map(str::to_owned));
         if !own.is_empty() {
             let put = own.iter().filter(|(_, put)| put.is_some()).map(|(name, _)| *name);
             let put = put.filter(|name| name.starts_with(start) && *name > after);

@@ -45,13 +45,24 @@ impl Listing {
         self.sorted.iter().map(|index| self.line(*index))
     }
 
-    /// Those that are greater than `after`, sorted. Costs what it returns, and the logarithm of how
-    /// many there are.
-    pub fn starting_with<'l>(&'l self, start: &str, after: &str) -> impl Iterator<Item = &'l str> {
-        let is_before = |line: &str| line < start || line <= after;
-        let before = self.sorted.partition_point(|index| is_before(self.line(*index)));
-        let rest = self.sorted.get(before..).unwrap_or_default();
-        rest.iter().map(|index| self.line(*index)).take_while(move |line| line.starts_with(start))
+    /// Those that are greater than `after`, where that is not empty; sorted. Costs what it returns, and
+    /// the logarithm of how many there are.
+    pub fn starting_with<'l>(
+        &'l self,
+        start: &str,
+        after: &str,
+    ) -> impl ExactSizeIterator<Item = &'l str> + use<'l> {
+        let mut found = self.sorted.as_slice();
+        // What is empty is not compared with: its address is none, for which the `memcmp` of AVX-512
+        // is many times slower.
+        if !after.is_empty() {
+            found = self.parted(found, |line| line <= after).1;
+        }
+        if !start.is_empty() {
+            found = self.parted(found, |line| line < start).1;
+            found = self.parted(found, |line| line.starts_with(start)).0;
+        }
+        found.iter().map(|index| self.line(*index))
     }
 
     pub fn contains(&self, line: &str) -> bool {
@@ -74,6 +85,15 @@ impl Listing {
             added: Vec::new(),
             next: Self { text, records, ..Self::EMPTY },
         }
+    }
+
+    /// Those of some sorted indices whose lines are before a point, and the others.
+    fn parted<'i>(
+        &self,
+        sorted: &'i [u32],
+        is_before: impl Fn(&str) -> bool,
+    ) -> (&'i [u32], &'i [u32]) {
+        sorted.split_at(sorted.partition_point(|index| is_before(self.line(*index))))
     }
 
     fn line(&self, index: u32) -> &str {
