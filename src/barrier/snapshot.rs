@@ -113,7 +113,7 @@ impl Snapshot for Opened {
             let line = || self.open_listed(key, record).and_then(|(name, value)| line(name, value));
             next.push(key, record.revision, line)
         })?;
-        Ok(next.finish(state.revision))
+        next.finish(state.revision)
     }
 
     fn records(

@@ -149,7 +149,7 @@ const PARSED_BYTES_MAX: usize = 128 << 20;
 const PARSED_BYTES_MIN: usize = 256;
 
 /// Of all directories: a million names of eight letters.
-const NAMES_BYTES_MAX: usize = 32 << 20;
+const NAMES_BYTES_MAX: usize = 36 << 20;
 
 /// Most are empty or have few names.
 const DIRECTORIES_MAX: usize = 16_384;

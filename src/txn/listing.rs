@@ -1,5 +1,7 @@
 //! All of a directory in memory, so that after a change only what has changed is decrypted.
 
+use std::ops::Range;
+
 use crate::record::{Revision, StoredKey};
 use crate::request::Error;
 
@@ -9,20 +11,17 @@ pub struct Listing {
     revision: Revision,
     /// The highest of its records': one that was written since has a higher one.
     newest: Revision,
-    /// All lines in the store's order, with nothing between them.
-    text: String,
+    /// Sorted, in memory too: to jump about in it made a list of 10,000 a third dearer.
+    lines: Lines,
     /// In the store's order.
-    records: Vec<Line>,
-    /// Indices of `records`, in the order of their lines.
-    sorted: Vec<u32>,
+    records: Vec<Record>,
 }
 
-#[derive(Clone, Copy)]
-struct Line {
+struct Record {
     /// Of the stored key, the half that is not the directory's.
     key: [u8; 16],
-    /// In [`Listing::text`]; it begins where the one before ends.
-    end: u32,
+    /// Which of the lines is its own.
+    line: u32,
 }
 
 impl Listing {
@@ -30,9 +29,8 @@ impl Listing {
     pub const EMPTY: Self = Self {
         revision: Revision::ABSENT,
         newest: Revision::ABSENT,
-        text: String::new(),
+        lines: Lines::EMPTY,
         records: Vec::new(),
-        sorted: Vec::new(),
     };
 
     /// The directory's, at the point at which it was listed.
@@ -42,7 +40,7 @@ impl Listing {
 
     /// Sorted.
     pub fn lines(&self) -> impl Iterator<Item = &str> {
-        self.sorted.iter().map(|index| self.line(*index))
+        self.lines.all()
     }
 
     /// Those that are greater than `after`, where that is not empty; sorted. Costs what it returns, and
@@ -52,64 +50,54 @@ impl Listing {
         start: &str,
         after: &str,
     ) -> impl ExactSizeIterator<Item = &'l str> + use<'l> {
-        let mut found = self.sorted.as_slice();
+        let mut found = self.lines.spans.as_slice();
         // What is empty is not compared with: its address is none, for which the `memcmp` of AVX-512
         // is many times slower.
         if !after.is_empty() {
-            found = self.parted(found, |line| line <= after).1;
+            found = self.lines.parted(found, |line| line <= after).1;
         }
         if !start.is_empty() {
-            found = self.parted(found, |line| line < start).1;
-            found = self.parted(found, |line| line.starts_with(start)).0;
+            found = self.lines.parted(found, |line| line < start).1;
+            found = self.lines.parted(found, |line| line.starts_with(start)).0;
         }
-        found.iter().map(|index| self.line(*index))
+        found.iter().map(|span| self.lines.at(span))
     }
 
     pub fn contains(&self, line: &str) -> bool {
-        self.sorted.binary_search_by(|index| self.line(*index).cmp(line)).is_ok()
+        self.lines.spans.binary_search_by(|span| self.lines.at(span).cmp(line)).is_ok()
     }
 
     /// What it takes in memory.
     pub fn bytes(&self) -> usize {
-        self.text.len() + self.records.len() * (size_of::<Line>() + size_of::<u32>())
+        self.lines.text.len() + self.records.len() * (size_of::<Record>() + size_of::<Span>())
     }
 
     /// Begins the listing of the same directory at a later point.
     pub fn successor(&self) -> Successor<'_> {
-        let room = |length: usize| length + length / 16;
-        let text = String::with_capacity(room(self.text.len()));
-        let records = Vec::with_capacity(room(self.records.len()));
+        let known = self.records.len();
         Successor {
             known: self,
-            kept: Vec::with_capacity(self.records.len()),
-            added: Vec::new(),
-            next: Self { text, records, ..Self::EMPTY },
+            ahead: &self.records,
+            is_kept: vec![false; known],
+            added: Lines::EMPTY,
+            records: Vec::with_capacity(known + known / 16),
+            newest: Revision::ABSENT,
         }
-    }
-
-    /// Those of some sorted indices whose lines are before a point, and the others.
-    fn parted<'i>(
-        &self,
-        sorted: &'i [u32],
-        is_before: impl Fn(&str) -> bool,
-    ) -> (&'i [u32], &'i [u32]) {
-        sorted.split_at(sorted.partition_point(|index| is_before(self.line(*index))))
-    }
-
-    fn line(&self, index: u32) -> &str {
-        let end = |index: u32| self.records.get(index as usize).map_or(0, |line| line.end as usize);
-        self.text.get(index.checked_sub(1).map_or(0, end)..end(index)).unwrap_or_default()
     }
 }
 
 /// A [`Listing`] that is being made.
 pub struct Successor<'k> {
     known: &'k Listing,
-    /// For each known record that was passed, its index in `next`; `None`: gone, or written since.
-    kept: Vec<Option<u32>>,
-    /// Indices in `next` of all others.
-    added: Vec<u32>,
-    next: Listing,
+    /// Its records that the store has not come to yet.
+    ahead: &'k [Record],
+    /// For each of its lines.
+    is_kept: Vec<bool>,
+    /// Of records that were written since, in the store's order.
+    added: Lines,
+    /// Their lines are counted through the known ones, and on through `added`.
+    records: Vec<Record>,
+    newest: Revision,
 }
 
 impl Successor<'_> {
@@ -124,45 +112,104 @@ impl Successor<'_> {
         revision: Revision,
         line: impl FnOnce() -> Result<String, Error>,
     ) -> Result<(), Error> {
-        let narrow = |number: usize| u32::try_from(number).map_err(Error::internal);
         let key = key.0.last_chunk::<16>().copied().unwrap_or_default();
-        let index = narrow(self.next.records.len())?;
-        let order = |line: &Line| u128::from_be_bytes(line.key).cmp(&u128::from_be_bytes(key));
-        let known = self.known;
-        while known.records.get(self.kept.len()).is_some_and(|line| order(line).is_lt()) {
-            self.kept.push(None);
+        while let [known, rest @ ..] = self.ahead
+            && u128::from_be_bytes(known.key) < u128::from_be_bytes(key)
+        {
+            self.ahead = rest;
         }
-        let was_there = known.records.get(self.kept.len()).is_some_and(|line| line.key == key);
-        if was_there && revision <= known.newest {
-            self.next.text.push_str(known.line(narrow(self.kept.len())?));
-            self.kept.push(Some(index));
+        let known = self.ahead.first().filter(|known| known.key == key);
+        let line = if let Some(known) = known
+            && revision <= self.known.newest
+            && let Some(is_kept) = self.is_kept.get_mut(known.line as usize)
+        {
+            *is_kept = true;
+            known.line
         } else {
-            self.next.text.push_str(&line()?);
-            self.added.push(index);
-        }
-        self.next.records.push(Line { key, end: narrow(self.next.text.len())? });
-        self.next.newest = self.next.newest.max(revision);
+            narrow(self.is_kept.len() + self.added.push(&line()?)? as usize)?
+        };
+        self.records.push(Record { key, line });
+        self.newest = self.newest.max(revision);
         Ok(())
     }
 
     /// `revision` is the directory's, at the point at which its records were shown.
-    pub fn finish(self, revision: Revision) -> Listing {
-        let Self { known, kept, mut added, mut next } = self;
-        added.sort_unstable_by_key(|index| next.line(*index));
-        let kept = known.sorted.iter().filter_map(|index| *kept.get(*index as usize)?);
-        let kept: Vec<u32> = kept.collect();
-        // Few were added, as a rule: their places are searched for, and the others not looked at.
-        let (mut sorted, mut rest) = (Vec::with_capacity(next.records.len()), kept.as_slice());
-        for index in added {
-            let before = rest.partition_point(|other| next.line(*other) < next.line(index));
-            sorted.extend_from_slice(rest.split_off(..before).unwrap_or_default());
-            sorted.push(index);
+    ///
+    /// # Errors
+    /// Where the lines take more than 4 GiB.
+    pub fn finish(self, revision: Revision) -> Result<Listing, Error> {
+        let Self {
+            known: Listing { lines: known, .. }, is_kept, added, mut records, newest, ..
+        } = self;
+        let mut lines = Lines {
+            text: String::with_capacity(known.text.len() + added.text.len()),
+            spans: Vec::with_capacity(records.len()),
+        };
+        let mut moved_to = vec![0; is_kept.len() + added.spans.len()];
+        let mut take = |line: &str, from: usize| {
+            let to = lines.push(line)?;
+            moved_to.get_mut(from).into_iter().for_each(|place| *place = to);
+            Ok::<_, Error>(())
+        };
+        let mut added: Vec<_> = added.all().zip(is_kept.len()..).collect();
+        added.sort_unstable();
+        let mut added = added.into_iter().peekable();
+        for ((line, from), _) in known.all().zip(0..).zip(is_kept).filter(|(_, is_kept)| *is_kept) {
+            while let Some((added, from)) = added.next_if(|(added, _)| *added < line) {
+                take(added, from)?;
+            }
+            take(line, from)?;
         }
-        sorted.extend_from_slice(rest);
-        next.text.shrink_to_fit();
-        next.records.shrink_to_fit();
-        Listing { revision, sorted, ..next }
+        added.try_for_each(|(added, from)| take(added, from))?;
+        for record in &mut records {
+            record.line = moved_to.get(record.line as usize).copied().unwrap_or_default();
+        }
+        lines.text.shrink_to_fit();
+        records.shrink_to_fit();
+        Ok(Listing { revision, newest, lines, records })
     }
+}
+
+/// Many short texts in two allocations.
+struct Lines {
+    text: String,
+    spans: Vec<Span>,
+}
+
+/// Where a line is in [`Lines::text`].
+type Span = Range<u32>;
+
+impl Lines {
+    const EMPTY: Self = Self { text: String::new(), spans: Vec::new() };
+
+    /// Returns how many were there before it.
+    fn push(&mut self, line: &str) -> Result<u32, Error> {
+        let (before, start) = (narrow(self.spans.len())?, narrow(self.text.len())?);
+        self.text.push_str(line);
+        self.spans.push(start..narrow(self.text.len())?);
+        Ok(before)
+    }
+
+    fn all(&self) -> impl Iterator<Item = &str> {
+        self.spans.iter().map(|span| self.at(span))
+    }
+
+    fn at(&self, span: &Span) -> &str {
+        self.text.get(span.start as usize..span.end as usize).unwrap_or_default()
+    }
+
+    /// Of some that are sorted, those before a point, and the others.
+    fn parted<'s>(
+        &self,
+        sorted: &'s [Span],
+        is_before: impl Fn(&str) -> bool,
+    ) -> (&'s [Span], &'s [Span]) {
+        sorted.split_at(sorted.partition_point(|span| is_before(self.at(span))))
+    }
+}
+
+fn narrow(number: usize) -> Result<u32, Error> {
+    u32::try_from(number).map_err(Error::internal)
 }
 
 #[cfg(test)]

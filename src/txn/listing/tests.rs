@@ -19,7 +19,7 @@ fn after(known: &Listing, records: &Records) -> (Listing, usize) {
         };
         next.push(&StoredKey(key), Revision(*revision), line).unwrap();
     }
-    (next.finish(Revision(1)), asked)
+    (next.finish(Revision(1)).unwrap(), asked)
 }
 
 /// At revision 1.
