@@ -6,12 +6,17 @@ use zeroize::Zeroizing;
 /// secret are left behind.
 pub fn hex(bytes: &[u8]) -> String {
     let mut text = String::with_capacity(bytes.len() * 2);
+    push_hex(&mut text, bytes);
+    text
+}
+
+/// Appends what [`hex`] makes.
+pub fn push_hex(text: &mut String, bytes: &[u8]) {
     for byte in bytes {
         for digit in [byte >> 4, byte & 0xf] {
             text.push(char::from(digit + if digit < 10 { b'0' } else { b'a' - 10 }));
         }
     }
-    text
 }
 
 /// Bytes of an even number of digits, at least two, in upper or lower case; `None` where the text

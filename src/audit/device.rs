@@ -149,10 +149,11 @@ impl Device {
         record: &Record<'_>,
     ) -> impl Future<Output = Result<(), Unwritable>> + Send + use<> {
         let side = record.side.name();
-        let waiting = self.place(self.line(record), side);
+        let waiting = self.line(record).map(|line| self.place(line, side));
         let counters = self.counters.clone();
         let (queue, room) = (self.queue.clone(), self.room.clone());
         async move {
+            let waiting = waiting.inspect_err(|_| counters.failed(side))?;
             let answer = async {
                 let done = match waiting {
                     Placed::Waits(done) => done,
@@ -196,16 +197,25 @@ impl Device {
     }
 
     /// Without the chain, which the thread adds in the order of writing.
-    fn line(&self, record: &Record<'_>) -> String {
+    fn line(&self, record: &Record<'_>) -> Result<String, Unwritable> {
         let headers = self.headers.read().unwrap_or_else(PoisonError::into_inner).clone();
         let Shape { style, prefix, .. } = &self.options.shape;
         let writing =
             Writing { hasher: &self.hasher, shape: &self.options.shape, headers: &headers };
         let time = rfc3339_of_nanoseconds(self.clock.nanoseconds());
         let entry = writing.entry(record, &time);
+        let failed = |error: &dyn std::error::Error| Unwritable::Write(error.to_string());
         match style {
-            Style::Json => format!("{prefix}{}", serde_json::Value::Object(entry)),
-            Style::Jsonx => format!("{prefix}{}", jsonx::document(&entry)),
+            Style::Json => {
+                let mut line = Vec::with_capacity(LINE_BYTES);
+                line.extend_from_slice(prefix.as_bytes());
+                serde_json::to_writer(&mut line, &entry).map_err(|error| failed(&error))?;
+                String::from_utf8(line).map_err(|error| failed(&error))
+            }
+            Style::Jsonx => {
+                let entry = serde_json::to_value(&entry).map_err(|error| failed(&error))?;
+                Ok(format!("{prefix}{}", jsonx::document(&entry)))
+            }
         }
     }
 }
@@ -301,6 +311,9 @@ fn item(
 fn weight(line: &str) -> u32 {
     u32::try_from(line.len().min(QUEUE_BYTES_MAX)).unwrap_or(u32::MAX)
 }
+
+/// Most records are shorter, and are written without growing.
+const LINE_BYTES: usize = 2048;
 
 /// Records that wait for one device's thread.
 const QUEUE_RECORDS_MAX: usize = 16 << 10;

@@ -1,20 +1,25 @@
 //! A record as Vault writes it: the names of members, their order and what of them is hashed are
 //! what programs that read audit logs rely on.
+//!
+//! It is serialized from where its parts lie: a tree of values made first cost more than all hashes.
 
+use std::borrow::Cow;
 use std::collections::BTreeMap;
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
+use serde::ser::SerializeMap;
+use serde::{Serialize, Serializer};
 use serde_json::{Map, Value, json};
 use x509_parser::prelude::{FromDer as _, X509Certificate};
 
-use super::hash::Hasher;
+use super::hash::{Hashed, Hasher};
 use super::options::Shape;
 use super::{PolicyResults, Record, Side};
 use crate::clock::Timestamp;
 use crate::crypto::sha256;
 use crate::mount::{MountEntry, Table};
-use crate::request::{Auth, Body, Caller, Error, Reply, Request, TokenType, WrapInfo};
+use crate::request::{Auth, Body, Caller, Error, Reply, Request, WrapInfo};
 
 /// Request headers that are logged, in lower case, and whether hashed.
 pub(super) type Headers = BTreeMap<String, bool>;
@@ -26,16 +31,100 @@ pub(super) struct Writing<'w> {
     pub(super) headers: &'w Headers,
 }
 
+/// One record, as one device writes it.
+pub(super) struct Entry<'e> {
+    writing: &'e Writing<'e>,
+    record: &'e Record<'e>,
+    time: &'e str,
+    /// The caller's, as they are shown; each stands in two places.
+    token: Option<String>,
+    accessor: Option<String>,
+}
+
+/// An object within an entry.
+struct Object<'e>(&'e Entry<'e>, Part<'e>);
+
+#[derive(Clone, Copy)]
+enum Part<'e> {
+    Caller(&'e Caller),
+    /// A token that was just made or renewed.
+    NewAuth(&'e Auth),
+    Request,
+    Response,
+}
+
 impl Writing<'_> {
     /// `time`: RFC 3339.
-    pub(super) fn entry(&self, record: &Record<'_>, time: &str) -> Map<String, Value> {
-        let mut entry = Map::new();
-        entry.insert("time".into(), time.into());
-        entry.insert("type".into(), record.side.name().into());
-        entry.insert("auth".into(), Value::Object(self.auth(record)));
-        entry.insert("request".into(), Value::Object(self.request(record)));
+    pub(super) fn entry<'e>(&'e self, record: &'e Record<'e>, time: &'e str) -> Entry<'e> {
+        let token = record.request.token.as_ref().map(|token| self.secret(token.expose()));
+        let caller = record.caller.filter(|caller| !caller.accessor.is_empty());
+        let accessor = caller.map(|caller| self.accessor(&caller.accessor));
+        Entry { writing: self, record, time, token, accessor }
+    }
+
+    fn request_headers(&self, sent: &BTreeMap<String, Vec<String>>) -> BTreeMap<&str, Vec<String>> {
+        let logged = self.headers.iter().filter_map(|(name, hashed)| {
+            let shown = |value: &String| if *hashed { self.secret(value) } else { value.clone() };
+            Some((name.as_str(), sent.get(name)?.iter().map(shown).collect()))
+        });
+        logged.collect()
+    }
+
+    fn wrap_info(&self, wrap: &WrapInfo) -> Value {
+        let mut info = Map::new();
+        info.insert("ttl".into(), wrap.ttl.as_secs().into());
+        info.insert("token".into(), self.secret(&wrap.token).into());
+        info.insert("accessor".into(), self.accessor(&wrap.accessor).into());
+        info.insert("creation_time".into(), wrap.creation_time.rfc3339().into());
+        info.insert("creation_path".into(), wrap.creation_path.as_str().into());
+        if let Some(accessor) = &wrap.wrapped_accessor {
+            info.insert("wrapped_accessor".into(), self.accessor(accessor).into());
+        }
+        Value::Object(info)
+    }
+
+    fn data<'d>(&'d self, data: &'d Map<String, Value>, clear: &'d [String]) -> Data<'d> {
+        if self.shape.log_raw {
+            Data::Raw(data)
+        } else {
+            Data::Hashed(self.hasher.hash_all(data, clear))
+        }
+    }
+
+    fn secret(&self, text: &str) -> String {
+        if self.shape.log_raw { text.into() } else { self.hasher.hash(text) }
+    }
+
+    fn accessor(&self, text: &str) -> String {
+        if self.shape.hmac_accessor { self.secret(text) } else { text.into() }
+    }
+}
+
+#[derive(Serialize)]
+#[serde(untagged)]
+enum Data<'d> {
+    Hashed(Hashed<'d>),
+    Raw(&'d Map<String, Value>),
+}
+
+impl Serialize for Entry<'_> {
+    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+        let record = self.record;
+        let mut entry = serializer.serialize_map(None)?;
+        entry.serialize_entry("time", self.time)?;
+        entry.serialize_entry("type", record.side.name())?;
+        entry.serialize_key("auth")?;
+        match (record.caller, &record.side) {
+            (Some(caller), _) => entry.serialize_value(&Object(self, Part::Caller(caller)))?,
+            // Whoever logged in is known by the answer alone.
+            (None, Side::Response(Ok(Reply { auth: Some(auth), .. }))) => {
+                entry.serialize_value(&Object(self, Part::NewAuth(auth)))?;
+            }
+            (None, _) => entry.serialize_value(&json!({ "token_type": "default" }))?,
+        }
+        entry.serialize_entry("request", &Object(self, Part::Request))?;
         if matches!(record.side, Side::Response(_)) {
-            entry.insert("response".into(), Value::Object(self.response(record)));
+            entry.serialize_entry("response", &Object(self, Part::Response))?;
         }
         let error = match &record.side {
             Side::Request(refusal) => refusal.and_then(|error| told(error, record)),
@@ -43,248 +132,208 @@ impl Writing<'_> {
             Side::Response(Ok(_)) => None,
         };
         if let Some(error) = error {
-            entry.insert("error".into(), error.into());
+            entry.serialize_entry("error", &error)?;
         }
         if let Some(from) = &record.request.forwarded_from {
-            entry.insert("forwarded_from".into(), from.as_str().into());
+            entry.serialize_entry("forwarded_from", from)?;
         }
-        entry
+        entry.end()
     }
+}
 
-    fn auth(&self, record: &Record<'_>) -> Map<String, Value> {
-        let Some(caller) = record.caller else {
-            // Whoever logged in is known by the answer alone.
-            return match &record.side {
-                Side::Response(Ok(Reply { auth: Some(auth), .. })) => self.new_auth(auth),
-                _ => Map::from_iter([("token_type".to_owned(), "default".into())]),
-            };
-        };
-        let mut auth = Map::new();
-        let mut add = |name: &str, value: Value| drop(auth.insert(name.to_owned(), value));
-        if let Some(token) = &record.request.token {
-            add("client_token", self.secret(token.expose()));
+impl Serialize for Object<'_> {
+    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+        let Self(entry, part) = *self;
+        let mut object = serializer.serialize_map(None)?;
+        match part {
+            Part::Caller(caller) => entry.caller(caller, &mut object)?,
+            Part::NewAuth(new) => entry.new_auth(new, &mut object)?,
+            Part::Request => entry.request(&mut object)?,
+            Part::Response => entry.response(&mut object)?,
         }
-        if !caller.accessor.is_empty() {
-            add("accessor", self.accessor(&caller.accessor));
+        object.end()
+    }
+}
+
+impl Entry<'_> {
+    fn caller<M: SerializeMap>(&self, caller: &Caller, auth: &mut M) -> Result<(), M::Error> {
+        if let Some(token) = &self.token {
+            auth.serialize_entry("client_token", token)?;
+        }
+        if let Some(accessor) = &self.accessor {
+            auth.serialize_entry("accessor", accessor)?;
         }
         if !caller.display_name.is_empty() {
-            add("display_name", caller.display_name.as_str().into());
+            auth.serialize_entry("display_name", &caller.display_name)?;
         }
-        add("policies", json!(caller.policies));
+        auth.serialize_entry("policies", &caller.policies)?;
         let facts = &caller.facts;
-        add("token_policies", json!(facts.policies));
+        auth.serialize_entry("token_policies", &facts.policies)?;
         let of_identity: Vec<&String> =
             caller.policies.iter().filter(|policy| !facts.policies.contains(policy)).collect();
         if !of_identity.is_empty() {
-            add("identity_policies", json!(of_identity));
+            auth.serialize_entry("identity_policies", &of_identity)?;
         }
         if !caller.elsewhere.is_empty() {
             let of = caller.elsewhere.iter();
             let of = of.map(|of| (of.namespace_id.clone(), json!(of.policies)));
-            add("external_namespace_policies", Value::Object(of.collect()));
+            auth.serialize_entry("external_namespace_policies", &Map::from_iter(of))?;
         }
-        if let Some(results) = record.policies {
-            add("policy_results", policy_results(results, record.caller));
+        if let Some(results) = self.record.policies {
+            auth.serialize_entry("policy_results", &policy_results(results, caller))?;
         }
         if !facts.metadata.is_empty() {
-            add("metadata", json!(facts.metadata));
+            auth.serialize_entry("metadata", &facts.metadata)?;
         }
         if !caller.entity_id.is_empty() {
-            add("entity_id", caller.entity_id.as_str().into());
+            auth.serialize_entry("entity_id", &caller.entity_id)?;
         }
         if facts.remaining_uses > 0 {
-            add("remaining_uses", facts.remaining_uses.into());
+            auth.serialize_entry("remaining_uses", &facts.remaining_uses)?;
         }
-        add("token_type", token_type(caller.token_type));
+        auth.serialize_entry("token_type", &caller.token_type)?;
         if facts.ttl > 0 {
-            add("token_ttl", facts.ttl.into());
+            auth.serialize_entry("token_ttl", &facts.ttl)?;
         }
         let issued = Timestamp::from_seconds(facts.issued.seconds());
-        add("token_issue_time", issued.rfc3339().into());
-        auth
+        auth.serialize_entry("token_issue_time", &issued.rfc3339())
     }
 
-    /// A token that was just made or renewed.
-    fn new_auth(&self, new: &Auth) -> Map<String, Value> {
-        let mut auth = Map::new();
-        let mut add = |name: &str, value: Value| drop(auth.insert(name.to_owned(), value));
+    fn new_auth<M: SerializeMap>(&self, new: &Auth, auth: &mut M) -> Result<(), M::Error> {
         if !new.client_token.is_empty() {
-            add("client_token", self.secret(&new.client_token));
+            auth.serialize_entry("client_token", &self.writing.secret(&new.client_token))?;
         }
         if !new.accessor.is_empty() {
-            add("accessor", self.accessor(&new.accessor));
+            auth.serialize_entry("accessor", &self.writing.accessor(&new.accessor))?;
         }
         if !new.display_name.is_empty() {
-            add("display_name", new.display_name.as_str().into());
+            auth.serialize_entry("display_name", &new.display_name)?;
         }
-        add("policies", json!(new.policies));
-        add("token_policies", json!(new.token_policies));
+        auth.serialize_entry("policies", &new.policies)?;
+        auth.serialize_entry("token_policies", &new.token_policies)?;
         if !new.identity_policies.is_empty() {
-            add("identity_policies", json!(new.identity_policies));
+            auth.serialize_entry("identity_policies", &new.identity_policies)?;
         }
         if !new.metadata.is_empty() {
-            add("metadata", json!(new.metadata));
+            auth.serialize_entry("metadata", &new.metadata)?;
         }
         if new.num_uses > 0 {
-            add("num_uses", new.num_uses.into());
+            auth.serialize_entry("num_uses", &new.num_uses)?;
         }
         if !new.entity_id.is_empty() {
-            add("entity_id", new.entity_id.as_str().into());
+            auth.serialize_entry("entity_id", &new.entity_id)?;
         }
-        add("token_type", token_type(new.token_type));
+        auth.serialize_entry("token_type", &new.token_type)?;
         if !new.ttl.is_zero() {
-            add("token_ttl", new.ttl.as_secs().into());
+            auth.serialize_entry("token_ttl", &new.ttl.as_secs())?;
         }
-        auth
+        Ok(())
     }
 
-    fn request(&self, record: &Record<'_>) -> Map<String, Value> {
-        let asked = record.request;
-        let mut request = Map::new();
-        let mut add = |name: &str, value: Value| drop(request.insert(name.to_owned(), value));
-        add("id", asked.id.as_str().into());
+    fn request<M: SerializeMap>(&self, request: &mut M) -> Result<(), M::Error> {
+        let (record, asked) = (self.record, self.record.request);
+        request.serialize_entry("id", &asked.id)?;
         if let Some(caller) = record.caller {
-            add("client_id", client_id(caller).into());
+            request.serialize_entry("client_id", &client_id(caller))?;
         }
-        add("operation", record.operation.name().into());
+        request.serialize_entry("operation", record.operation.name())?;
         if let Some(mount) = record.mount {
-            mount_members(mount, "mount_running_version", &mut add);
+            mount_members(mount, "mount_running_version", request)?;
         }
-        if let Some(token) = &asked.token {
-            add("client_token", self.secret(token.expose()));
+        if let Some(token) = &self.token {
+            request.serialize_entry("client_token", token)?;
         }
-        if let Some(caller) = record.caller.filter(|caller| !caller.accessor.is_empty()) {
-            add("client_token_accessor", self.accessor(&caller.accessor));
+        if let Some(accessor) = &self.accessor {
+            request.serialize_entry("client_token_accessor", accessor)?;
         }
-        add("namespace", namespace(asked));
-        add("path", asked.path.as_str().into());
+        request.serialize_entry("namespace", &namespace(asked))?;
+        request.serialize_entry("path", &asked.path)?;
         if !asked.params.is_empty() {
             let clear =
                 record.mount.map(|mount| mount.config.audit_non_hmac_request_keys.as_slice());
-            add("data", Value::Object(self.data(&asked.params, clear.unwrap_or_default())));
+            let data = self.writing.data(&asked.params, clear.unwrap_or_default());
+            request.serialize_entry("data", &data)?;
         }
         if let Some(remote) = asked.remote {
-            add("remote_address", remote.ip().to_string().into());
-            add("remote_port", remote.port().into());
+            request.serialize_entry("remote_address", &remote.ip().to_string())?;
+            request.serialize_entry("remote_port", &remote.port())?;
         }
         if let Some(ttl) = asked.wrap_ttl.filter(|ttl| !ttl.is_zero()) {
-            add("wrap_ttl", ttl.as_secs().into());
+            request.serialize_entry("wrap_ttl", &ttl.as_secs())?;
         }
-        let headers = self.request_headers(&asked.headers);
+        let headers = self.writing.request_headers(&asked.headers);
         if !headers.is_empty() {
-            add("headers", Value::Object(headers));
+            request.serialize_entry("headers", &headers)?;
         }
         if record.is_repeated {
-            add("repeated", true.into());
+            request.serialize_entry("repeated", &true)?;
         }
         let serial = asked.client_certificates.first().and_then(|der| serial_number(der));
         if let Some(serial) = serial {
-            add("client_certificate_serial_number", serial.into());
+            request.serialize_entry("client_certificate_serial_number", &serial)?;
         }
-        request
+        Ok(())
     }
 
-    fn request_headers(&self, sent: &BTreeMap<String, Vec<String>>) -> Map<String, Value> {
-        let logged = self.headers.iter().filter_map(|(name, hashed)| {
-            let values = sent.get(name)?;
-            let values: Vec<Value> = values
-                .iter()
-                .map(|value| if *hashed { self.secret(value) } else { value.as_str().into() })
-                .collect();
-            Some((name.clone(), Value::Array(values)))
-        });
-        logged.collect()
-    }
-
-    fn response(&self, record: &Record<'_>) -> Map<String, Value> {
+    fn response<M: SerializeMap>(&self, response: &mut M) -> Result<(), M::Error> {
+        let record = self.record;
         let reply = match &record.side {
             Side::Response(Ok(reply)) => Some(*reply),
             Side::Response(Err(Error::NotFoundWith(reply))) => Some(reply.as_ref()),
             _ => None,
         };
-        let mut response = Map::new();
-        let mut add = |name: &str, value: Value| drop(response.insert(name.to_owned(), value));
         if let Some(auth) = reply.and_then(|reply| reply.auth.as_ref()) {
-            add("auth", Value::Object(self.new_auth(auth)));
+            response.serialize_entry("auth", &Object(self, Part::NewAuth(auth)))?;
         }
         if let Some(mount) = record.mount {
-            mount_members(mount, "mount_running_plugin_version", &mut add);
+            mount_members(mount, "mount_running_plugin_version", response)?;
         }
-        let lease = reply.and_then(|reply| reply.lease.as_ref());
-        if let Some(lease) = lease.filter(|lease| !lease.id.is_empty()) {
-            add("secret", json!({ "lease_id": lease.id }));
-        }
-        let data = match (reply, &record.side) {
-            (Some(reply), _) => self.reply_data(record, reply),
-            (None, Side::Response(Err(error))) => {
-                hidden(error).map(|text| Map::from_iter([("error".to_owned(), self.secret(&text))]))
+        let Some(reply) = reply else {
+            if let Side::Response(Err(error)) = &record.side
+                && let Some(text) = hidden(error)
+            {
+                let data = json!({ "error": self.writing.secret(&text) });
+                response.serialize_entry("data", &data)?;
             }
-            (None, _) => None,
+            return Ok(());
         };
-        if let Some(data) = data {
-            add("data", Value::Object(data));
+        if let Some(lease) = reply.lease.as_ref().filter(|lease| !lease.id.is_empty()) {
+            response.serialize_entry("secret", &json!({ "lease_id": lease.id }))?;
         }
-        if let Some(reply) = reply {
-            if !reply.warnings.is_empty() {
-                add("warnings", json!(reply.warnings));
+        if let Some(data) = self.reply_data(reply) {
+            let clear =
+                record.mount.map(|mount| mount.config.audit_non_hmac_response_keys.as_slice());
+            let mut clear = Cow::from(clear.unwrap_or_default());
+            if matches!(reply.body, Body::Raw(_)) {
+                clear.to_mut().push("http_content_type".to_owned());
             }
-            if let Some(wrap) = &reply.wrap_info {
-                add("wrap_info", self.wrap_info(wrap));
-            }
+            response.serialize_entry("data", &self.writing.data(&data, &clear))?;
         }
-        response
+        if !reply.warnings.is_empty() {
+            response.serialize_entry("warnings", &reply.warnings)?;
+        }
+        if let Some(wrap) = &reply.wrap_info {
+            response.serialize_entry("wrap_info", &self.writing.wrap_info(wrap))?;
+        }
+        Ok(())
     }
 
-    fn reply_data(&self, record: &Record<'_>, reply: &Reply) -> Option<Map<String, Value>> {
-        let clear = record.mount.map(|mount| mount.config.audit_non_hmac_response_keys.as_slice());
-        let clear = clear.unwrap_or_default();
-        let counts = self.shape.elide_list_responses && record.operation.lists();
-        match &reply.body {
+    /// Not hashed yet.
+    fn reply_data<'r>(&self, reply: &'r Reply) -> Option<Cow<'r, Map<String, Value>>> {
+        let counts = self.writing.shape.elide_list_responses && self.record.operation.lists();
+        Some(match &reply.body {
             // What is in the wrapping is not answered.
-            _ if reply.wrap_info.is_some() => None,
-            Body::Empty | Body::Forwarded(_) => None,
-            Body::Data(data) if counts => Some(self.data(&counted(data), clear)),
-            Body::Data(data) | Body::Bare(Value::Object(data)) => Some(self.data(data, clear)),
-            Body::Bare(other) => {
-                let data = Map::from_iter([("value".to_owned(), other.clone())]);
-                Some(self.data(&data, clear))
-            }
-            Body::Raw(raw) => {
-                let body = Value::String(STANDARD.encode(&raw.bytes));
-                let data = Map::from_iter([
-                    ("http_content_type".to_owned(), raw.content_type.as_str().into()),
-                    ("http_raw_body".to_owned(), body),
-                    ("http_status_code".to_owned(), reply.status.unwrap_or(200).into()),
-                ]);
-                let clear = [clear, &["http_content_type".to_owned()]].concat();
-                Some(self.data(&data, &clear))
-            }
-        }
-    }
-
-    fn wrap_info(&self, wrap: &WrapInfo) -> Value {
-        let mut info = Map::new();
-        info.insert("ttl".into(), wrap.ttl.as_secs().into());
-        info.insert("token".into(), self.secret(&wrap.token));
-        info.insert("accessor".into(), self.accessor(&wrap.accessor));
-        info.insert("creation_time".into(), wrap.creation_time.rfc3339().into());
-        info.insert("creation_path".into(), wrap.creation_path.as_str().into());
-        if let Some(accessor) = &wrap.wrapped_accessor {
-            info.insert("wrapped_accessor".into(), self.accessor(accessor));
-        }
-        Value::Object(info)
-    }
-
-    fn data(&self, data: &Map<String, Value>, clear: &[String]) -> Map<String, Value> {
-        if self.shape.log_raw { data.clone() } else { self.hasher.hash_all(data, clear) }
-    }
-
-    fn secret(&self, text: &str) -> Value {
-        if self.shape.log_raw { text.into() } else { self.hasher.hash(text).into() }
-    }
-
-    fn accessor(&self, text: &str) -> Value {
-        if self.shape.hmac_accessor { self.secret(text) } else { text.into() }
+            _ if reply.wrap_info.is_some() => return None,
+            Body::Empty | Body::Forwarded(_) => return None,
+            Body::Data(data) if counts => Cow::Owned(counted(data)),
+            Body::Data(data) | Body::Bare(Value::Object(data)) => Cow::Borrowed(data),
+            Body::Bare(other) => Cow::Owned(Map::from_iter([("value".to_owned(), other.clone())])),
+            Body::Raw(raw) => Cow::Owned(Map::from_iter([
+                ("http_content_type".to_owned(), raw.content_type.as_str().into()),
+                ("http_raw_body".to_owned(), STANDARD.encode(&raw.bytes).into()),
+                ("http_status_code".to_owned(), reply.status.unwrap_or(200).into()),
+            ])),
+        })
     }
 }
 
@@ -301,60 +350,71 @@ fn counted(data: &Map<String, Value>) -> Map<String, Value> {
     data.iter().map(count).collect()
 }
 
-fn mount_members(mount: &MountEntry, version: &str, add: &mut impl FnMut(&str, Value)) {
+fn mount_members<M: SerializeMap>(
+    mount: &MountEntry,
+    version: &str,
+    members: &mut M,
+) -> Result<(), M::Error> {
     let class = match mount.table {
         Table::Auth => "auth",
         Table::Secret => "secret",
     };
-    add("mount_point", mount.api_path().into());
-    add("mount_type", mount.kind.as_str().into());
-    add("mount_accessor", mount.accessor.as_str().into());
-    add(version, RUNNING_VERSION.into());
-    add("mount_class", class.into());
+    members.serialize_entry("mount_point", &mount.api_path())?;
+    members.serialize_entry("mount_type", &mount.kind)?;
+    members.serialize_entry("mount_accessor", &mount.accessor)?;
+    members.serialize_entry(version, RUNNING_VERSION)?;
+    members.serialize_entry("mount_class", class)
 }
 
-fn granting_policy(name: &str, caller: Option<&Caller>) -> Value {
-    match caller.filter(|caller| !caller.namespace.is_empty()) {
-        None => json!({ "name": name, "namespace_id": "root", "type": "acl" }),
-        Some(caller) => json!({
-            "name": name,
-            "namespace_id": caller.namespace_id,
-            "namespace_path": caller.namespace,
-            "type": "acl",
-        }),
+#[derive(Serialize)]
+struct ShownResults<'r> {
+    allowed: bool,
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    granting_policies: Vec<GrantingPolicy<'r>>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    rule: Option<&'r str>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    refusal: Option<&'r str>,
+}
+
+#[derive(Serialize)]
+struct GrantingPolicy<'r> {
+    name: &'r str,
+    namespace_id: &'r str,
+    #[serde(skip_serializing_if = "str::is_empty")]
+    namespace_path: &'r str,
+    r#type: &'static str,
+}
+
+fn policy_results<'r>(results: &'r PolicyResults, caller: &'r Caller) -> ShownResults<'r> {
+    let namespace_path = caller.namespace.as_str();
+    let namespace_id = if namespace_path.is_empty() { "root" } else { &caller.namespace_id };
+    let granting = results.granting.iter().filter(|_| results.allowed);
+    let granting =
+        granting.map(|name| GrantingPolicy { name, namespace_id, namespace_path, r#type: "acl" });
+    ShownResults {
+        allowed: results.allowed,
+        granting_policies: granting.collect(),
+        rule: results.rule.as_deref(),
+        refusal: results.refusal.as_deref(),
     }
 }
 
-fn policy_results(results: &PolicyResults, caller: Option<&Caller>) -> Value {
-    let mut shown = Map::new();
-    shown.insert("allowed".into(), results.allowed.into());
-    if results.allowed && !results.granting.is_empty() {
-        let granting = results.granting.iter().map(|name| granting_policy(name, caller));
-        shown.insert("granting_policies".into(), Value::Array(granting.collect()));
-    }
-    for (name, text) in [("rule", &results.rule), ("refusal", &results.refusal)] {
-        if let Some(text) = text {
-            shown.insert(name.into(), text.as_str().into());
-        }
-    }
-    Value::Object(shown)
+#[derive(Serialize)]
+struct Namespace<'r> {
+    #[serde(skip_serializing_if = "Option::is_none")]
+    id: Option<&'r str>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    path: Option<&'r str>,
 }
 
 /// One that was not found has no id.
-fn namespace(asked: &Request) -> Value {
+fn namespace(asked: &Request) -> Namespace<'_> {
     match (asked.namespace_id.as_str(), asked.namespace.as_str()) {
-        ("", "") => json!({ "id": "root" }),
-        ("", path) => json!({ "path": path }),
-        (id, path) => json!({ "id": id, "path": path }),
+        ("", "") => Namespace { id: Some("root"), path: None },
+        ("", path) => Namespace { id: None, path: Some(path) },
+        (id, path) => Namespace { id: Some(id), path: Some(path) },
     }
-}
-
-fn token_type(of: TokenType) -> Value {
-    match of {
-        TokenType::Batch => "batch",
-        TokenType::Service => "service",
-    }
-    .into()
 }
 
 /// As Vault counts clients: an entity is one, and so are all tokens without one that have the same

@@ -5,10 +5,11 @@ use std::fmt;
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
+use serde::{Serialize, Serializer};
 use serde_json::{Map, Value};
 
 use crate::crypto::HmacKey;
-use crate::text::hex;
+use crate::text::push_hex;
 
 /// Hashes with one device's salt.
 #[derive(Clone)]
@@ -26,34 +27,57 @@ impl Hasher {
 
     /// `hmac-sha256:` and 64 hexadecimal digits.
     pub fn hash(&self, text: &str) -> String {
-        format!("{PREFIX}{}", hex(&self.key.sign(&[text.as_bytes()])))
+        let mut hash = String::with_capacity(PREFIX.len() + 64);
+        hash.push_str(PREFIX);
+        push_hex(&mut hash, &self.key.sign(&[text.as_bytes()]));
+        hash
     }
 
     /// Every string in it, but those under one of the keys in `clear`; names of members, numbers
     /// and booleans stay, as in Vault.
-    pub fn hash_all(&self, data: &Map<String, Value>, clear: &[String]) -> Map<String, Value> {
-        let hashed = data
-            .iter()
-            .map(|(key, value)| (key.clone(), self.value(value, clear.contains(key), clear)));
-        hashed.collect()
-    }
-
-    /// `is_clear`: as the member that it is or lies in is.
-    fn value(&self, value: &Value, is_clear: bool, clear: &[String]) -> Value {
-        match value {
-            Value::String(_) if is_clear => value.clone(),
-            Value::String(text) => Value::String(self.hash(text)),
-            Value::Array(items) => {
-                Value::Array(items.iter().map(|item| self.value(item, is_clear, clear)).collect())
-            }
-            Value::Object(members) => Value::Object(self.hash_all(members, clear)),
-            Value::Null | Value::Bool(_) | Value::Number(_) => value.clone(),
-        }
+    pub fn hash_all<'d>(&'d self, data: &'d Map<String, Value>, clear: &'d [String]) -> Hashed<'d> {
+        Hashed { hasher: self, data, clear }
     }
 
     /// For what else a device derives of its salt.
     pub fn salt(&self) -> &[u8] {
         &self.salt
+    }
+}
+
+/// Of [`Hasher::hash_all`]: hashed as it is serialized.
+pub struct Hashed<'d> {
+    hasher: &'d Hasher,
+    data: &'d Map<String, Value>,
+    clear: &'d [String],
+}
+
+struct HashedValue<'d> {
+    within: &'d Hashed<'d>,
+    value: &'d Value,
+    /// As the member that it is or lies in is.
+    is_clear: bool,
+}
+
+impl Serialize for Hashed<'_> {
+    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+        serializer.collect_map(self.data.iter().map(|(key, value)| {
+            (key, HashedValue { within: self, value, is_clear: self.clear.contains(key) })
+        }))
+    }
+}
+
+impl Serialize for HashedValue<'_> {
+    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+        match self.value {
+            Value::String(text) if self.is_clear => serializer.serialize_str(text),
+            Value::String(text) => serializer.serialize_str(&self.within.hasher.hash(text)),
+            Value::Array(items) => {
+                serializer.collect_seq(items.iter().map(|value| Self { value, ..*self }))
+            }
+            Value::Object(data) => Hashed { data, ..*self.within }.serialize(serializer),
+            Value::Null | Value::Bool(_) | Value::Number(_) => self.value.serialize(serializer),
+        }
     }
 }
 

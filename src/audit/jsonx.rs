@@ -2,10 +2,12 @@
 
 use serde_json::{Map, Value};
 
-/// One document on one line.
-pub(super) fn document(object: &Map<String, Value>) -> String {
+/// One document on one line, of the members of `entry`.
+pub(super) fn document(entry: &Value) -> String {
     let mut text = String::from(BEGIN);
-    members(&mut text, object);
+    if let Value::Object(object) = entry {
+        members(&mut text, object);
+    }
     text.push_str("</json:object>");
     text
 }

@@ -13,7 +13,7 @@ mod sink;
 mod store;
 
 pub use broker::{Broker, Counts, Devices, Rules};
-pub use hash::Hasher;
+pub use hash::{Hashed, Hasher};
 pub use options::KINDS;
 pub use shared::share_file;
 pub use store::{AuditStore, StoredDevice, name_of, normalise};

@@ -7,12 +7,12 @@
 //! A segment is what one process wrote without a break. Its first record says what the log ended
 //! with before.
 
-use std::fmt;
+use std::fmt::{self, Write as _};
 use std::str::FromStr;
 
 use serde::{Deserialize, Serialize};
 
-use crate::crypto::{equal, hmac_sha256, sha256};
+use crate::crypto::{HmacKey, equal, hmac_sha256, sha256};
 use crate::text::{hex, of_hex};
 
 /// Where a chain has come to: what an auditor remembers. As text `segment:number:hash`.
@@ -29,7 +29,10 @@ pub struct Head {
 
 /// What makes and checks the `mac` of records.
 #[derive(Clone)]
-pub struct ChainKey([u8; 32]);
+pub struct ChainKey {
+    bytes: [u8; 32],
+    prepared: HmacKey,
+}
 
 /// How a line is written.
 #[derive(Clone, Copy, Debug, Default, Eq, PartialEq)]
@@ -109,19 +112,22 @@ impl Chain {
         let (segment, number) = (&self.segment, self.number);
         let (prev, new) = (hex(&self.hash), hex(&hash));
         let mac = hex(&self.key.mac(&hash));
-        line.push_str(&match style {
-            Style::Json => format!(
+        // Memory takes whatever is written.
+        let _written = match style {
+            Style::Json => write!(
+                line,
                 "{JSON_MARK}\"segment\":\"{segment}\",\"seq\":{number},\"prev\":\"{prev}\",\
                  \"hash\":\"{new}\",\"mac\":\"{mac}\"}}}}"
             ),
-            Style::Jsonx => format!(
+            Style::Jsonx => write!(
+                line,
                 "{JSONX_MARK}<json:string name=\"segment\">{segment}</json:string>\
                  <json:number name=\"seq\">{number}</json:number>\
                  <json:string name=\"prev\">{prev}</json:string>\
                  <json:string name=\"hash\">{new}</json:string>\
                  <json:string name=\"mac\">{mac}</json:string></json:object>{JSONX_END}"
             ),
-        });
+        };
         self.hash = hash;
     }
 
@@ -198,15 +204,19 @@ impl Link {
 impl ChainKey {
     /// Made of a device's salt, which it does not tell.
     pub fn of_salt(salt: &[u8]) -> Self {
-        Self(hmac_sha256(salt, &[b"strongroom audit chain key"]))
+        Self::new(hmac_sha256(salt, &[b"strongroom audit chain key"]))
+    }
+
+    fn new(bytes: [u8; 32]) -> Self {
+        Self { prepared: HmacKey::new(&bytes), bytes }
     }
 
     pub fn text(&self) -> String {
-        hex(&self.0)
+        hex(&self.bytes)
     }
 
     fn mac(&self, hash: &[u8; 32]) -> [u8; 32] {
-        hmac_sha256(&self.0, &[hash])
+        self.prepared.sign(&[hash])
     }
 }
 
@@ -214,7 +224,9 @@ impl FromStr for ChainKey {
     type Err = &'static str;
 
     fn from_str(text: &str) -> Result<Self, Self::Err> {
-        unhex(text.trim()).map(Self).ok_or("a key is 64 hexadecimal digits: read sys/audit-chain")
+        unhex(text.trim())
+            .map(Self::new)
+            .ok_or("a key is 64 hexadecimal digits: read sys/audit-chain")
     }
 }
 

@@ -94,7 +94,11 @@ impl Case {
             is_repeated: self.is_repeated,
             side,
         };
-        Value::Object(writing.entry(&record, "2026-11-24T11:04:39.554Z"))
+        let entry = writing.entry(&record, "2026-11-24T11:04:39.554Z");
+        let (line, tree) = (serde_json::to_string(&entry).unwrap(), json!(entry));
+        // A member that is written twice would be in the tree once.
+        assert_eq!(line, tree.to_string());
+        tree
     }
 }
 
@@ -385,7 +389,7 @@ fn leases_forwarding_and_certificates_are_told() {
 fn jsonx_says_the_same() {
     let entry = json!({ "a": "<&\">", "b": [1, true, null], "c": { "d": 1.50 } });
     assert_eq!(
-        crate::audit::jsonx::document(entry.as_object().unwrap()),
+        crate::audit::jsonx::document(&entry),
         "<json:object xmlns:json=\"http://www.ibm.com/xmlns/prod/2009/jsonx\">\
          <json:string name=\"a\">&lt;&amp;&#34;&gt;</json:string>\
          <json:array name=\"b\"><json:number>1</json:number><json:boolean>true</json:boolean>\

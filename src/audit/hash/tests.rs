@@ -3,6 +3,7 @@ use serde_json::json;
 
 use super::*;
 use crate::crypto::hmac_sha256;
+use crate::text::hex;
 
 fn hasher(byte: u8) -> Hasher {
     Hasher::of_stored(&STANDARD.encode([byte; SALT_BYTES])).unwrap()
@@ -51,7 +52,7 @@ proptest! {
     fn no_string_leaves_unhashed_and_all_else_stays(value in any_json()) {
         let data = Map::from_iter([("data".to_owned(), value)]);
         let hasher = hasher(7);
-        let hashed = Value::Object(hasher.hash_all(&data, &[]));
+        let hashed = json!(hasher.hash_all(&data, &[]));
         let mut left = Vec::new();
         strings(&hashed, &mut left);
         prop_assert!(left.iter().all(|text| text.starts_with("hmac-sha256:") && text.len() == 76));
@@ -75,12 +76,9 @@ fn a_salt_makes_other_hashes() {
 #[test]
 fn keys_that_are_left_clear_are_so_at_any_depth() {
     let data = json!({ "a": "1", "b": { "a": ["2", { "c": "3" }], "d": "4" } });
-    let hashed = hasher(1).hash_all(data.as_object().unwrap(), &["a".to_owned()]);
+    let hashed = json!(hasher(1).hash_all(data.as_object().unwrap(), &["a".to_owned()]));
     let h = |text: &str| hasher(1).hash(text);
-    assert_eq!(
-        Value::Object(hashed),
-        json!({ "a": "1", "b": { "a": ["2", { "c": h("3") }], "d": h("4") } })
-    );
+    assert_eq!(hashed, json!({ "a": "1", "b": { "a": ["2", { "c": h("3") }], "d": h("4") } }));
 }
 
 #[test]

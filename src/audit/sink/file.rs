@@ -102,8 +102,7 @@ impl Sink for File {
         }
         self.put_aside_where_due(length)?;
         let Open { file, is_regular, bytes: before, .. } = &mut self.open;
-        let descriptor = file.try_clone()?;
-        if let Err((written, error)) = write_all(file, &descriptor, bytes.as_bytes()) {
+        if let Err((written, error)) = write_all(&mut &*file, &*file, bytes.as_bytes()) {
             // As if nothing had been written, where that can be.
             let undone = written == 0 || (*is_regular && file.set_len(*before).is_ok());
             return Err(Unwritten { accepted: 0, partial: !undone, error });
