@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use schemars::Schema;
 use serde_json::{Map, Value};
 
+use super::InPlace;
 use crate::duration::SignedDuration;
 use crate::request::{Error, Params};
 
@@ -12,6 +13,8 @@ use crate::request::{Error, Params};
 #[derive(Clone, Debug)]
 pub struct Fields {
     fields: BTreeMap<String, FieldKind>,
+    /// Names of those that are [`InPlace`].
+    in_place: Vec<String>,
     /// The input takes whatever comes.
     open: bool,
 }
@@ -41,7 +44,21 @@ impl Fields {
             .flatten()
             .map(|(name, property)| (name.clone(), kind(property)))
             .collect();
-        Self { fields, open }
+        let marked = properties.into_iter().flatten();
+        let marked = marked.filter(|(_, property)| property.get(InPlace::MARK).is_some());
+        Self { fields, in_place: marked.map(|(name, _)| name.clone()).collect(), open }
+    }
+
+    /// What [`Self::coerce`] needs of them: of what is [`InPlace`], only that it is there.
+    pub fn copy(&self, params: &Params) -> Params {
+        if self.in_place.is_empty() {
+            return params.clone();
+        }
+        let copied = params.iter().map(|(name, value)| {
+            let stays = self.in_place.contains(name) && !value.is_null();
+            (name.clone(), if stays { Value::Bool(true) } else { value.clone() })
+        });
+        copied.collect()
     }
 
     /// Whether no parameter is unknown.
@@ -54,6 +71,11 @@ impl Fields {
     /// # Errors
     /// [`Error::BadRequest`] that names the field. The value is not told: it may be a secret.
     pub fn coerce(&self, mut params: Params) -> Result<(Params, Vec<String>), Error> {
+        for name in &self.in_place {
+            if let Some(value) = params.get_mut(name).filter(|value| !value.is_null()) {
+                *value = name.as_str().into();
+            }
+        }
         if self.open {
             return Ok((params, Vec::new()));
         }

@@ -143,12 +143,12 @@ pub trait Mount: LeaseHooks + Send + Sync {
         path: &'c str,
     ) -> BoxFuture<'c, Result<Option<bool>, Error>>;
 
+    /// With the parameters of the context's request.
     fn handle<'c>(
         &'c self,
         context: Context<'c>,
         operation: Operation,
         path: &'c str,
-        params: Params,
     ) -> BoxFuture<'c, Result<Reply, Error>>;
 }
 
@@ -247,11 +247,11 @@ impl<S: Send + Sync + 'static> Mount for Open<S> {
         context: Context<'c>,
         operation: Operation,
         path: &'c str,
-        params: Params,
     ) -> BoxFuture<'c, Result<Reply, Error>> {
         Box::pin(async move {
             let (route, captures) = self.find(path).ok_or(Error::UnsupportedPath)?;
             let handler = route.handler(operation).ok_or(Error::UnsupportedOperation)?;
+            let params = handler.fields().copy(&context.request.params);
             let (params, replaced) = merge(params, captures);
             let mut call = context.call(&self.state);
             let (mut reply, ignored) = handler.run(&mut call, params).await?;

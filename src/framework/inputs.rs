@@ -4,8 +4,9 @@ use std::borrow::Cow;
 
 use schemars::{JsonSchema, Schema, SchemaGenerator};
 use serde::{Deserialize, Deserializer, Serialize};
+use serde_json::Value;
 
-use crate::request::Params;
+use crate::request::{Params, Request};
 
 /// A duration in whole seconds: an integer, or text such as `90`, `1h30m` or `7d`. May be
 /// negative where a route gives that a meaning.
@@ -57,6 +58,39 @@ impl JsonSchema for AnyParams {
 
     fn json_schema(_: &mut SchemaGenerator) -> Schema {
         schemars::json_schema!({ "type": "object", "additionalProperties": true })
+    }
+}
+
+/// A parameter of any kind that may be long. A handler's input is a copy, since audit and another try need
+/// the request as it came; this one is not copied, but read there.
+#[derive(Debug, Deserialize)]
+#[serde(transparent)]
+pub struct InPlace {
+    /// The framework has put it where the value was.
+    name: String,
+}
+
+impl InPlace {
+    /// In its schema.
+    pub(super) const MARK: &str = "x-in-place";
+
+    /// Of the request whose input it is.
+    pub fn value<'r>(&self, request: &'r Request) -> &'r Value {
+        request.params.get(&self.name).unwrap_or(&Value::Null)
+    }
+}
+
+impl JsonSchema for InPlace {
+    fn schema_name() -> Cow<'static, str> {
+        "InPlace".into()
+    }
+
+    fn inline_schema() -> bool {
+        true
+    }
+
+    fn json_schema(_: &mut SchemaGenerator) -> Schema {
+        schemars::json_schema!({ (Self::MARK): true })
     }
 }
 

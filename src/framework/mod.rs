@@ -17,7 +17,7 @@ pub use coerce::{FieldKind, Fields};
 pub use engine::{Context, Engine, Found, Mount};
 pub use facts::RouteFacts;
 pub use handler::{Call, Handler, Input};
-pub use inputs::{AnyParams, NoParams, Seconds};
+pub use inputs::{AnyParams, InPlace, NoParams, Seconds};
 pub use kind::{Kind, Timer};
 pub use lease::{
     Begun, Intent, LeaseHooks, Leased, Login, LoginTerms, Renewal, SecretFacts, SecretKind,

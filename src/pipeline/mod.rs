@@ -334,8 +334,7 @@ impl Pipeline {
         let mut context = self.context(txn, &prefix, target, known.caller.as_ref(), request);
         context.answers = Some(&known.answers);
         context.intent = known.intention.as_ref().map(Intention::params);
-        let params = request.params.clone();
-        let handled = target.mount.handle(context, known.operation, &target.path, params).await;
+        let handled = target.mount.handle(context, known.operation, &target.path).await;
         let mut reply = self.lockouts.end(txn, attempted, &known.logs_in, handled)?;
         if lease_quota::makes_lease(target, &reply) {
             self.take_place(txn, request, known, target).await?;

@@ -170,9 +170,7 @@ impl Pipeline {
     ) -> Result<Reply, Error> {
         let prefix = target.prefix_for(known.caller.as_ref());
         let context = self.context(txn, &prefix, target, known.caller.as_ref(), request);
-        let params = request.params.clone();
-        let mut reply =
-            target.mount.handle(context, request.operation, &target.path, params).await?;
+        let mut reply = target.mount.handle(context, request.operation, &target.path).await?;
         reply.mount_type.clone_from(&target.entry.kind);
         Ok(reply)
     }

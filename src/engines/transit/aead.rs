@@ -35,7 +35,7 @@ impl Aead {
         Ok(Self::Short(LessSafeKey::new(UnboundKey::new(algorithm, key).map_err(failed)?)))
     }
 
-    /// Ciphertext and tag.
+    /// Nonce, ciphertext and tag.
     ///
     /// # Errors
     /// Where the nonce has another length than [`Kind::nonce_bytes`].
@@ -47,16 +47,20 @@ impl Aead {
     ) -> Result<Vec<u8>, Error> {
         match self {
             Self::Short(key) => {
-                let nonce = Nonce::try_assume_unique_for_key(nonce).map_err(failed)?;
-                let mut body = plaintext.to_vec();
-                key.seal_in_place_append_tag(nonce, Aad::from(associated), &mut body)
-                    .map_err(failed)?;
-                Ok(body)
+                let unique = Nonce::try_assume_unique_for_key(nonce).map_err(failed)?;
+                let tag_bytes = key.algorithm().tag_len();
+                let mut sealed = Vec::with_capacity(nonce.len() + plaintext.len() + tag_bytes);
+                sealed.extend_from_slice(nonce);
+                sealed.extend_from_slice(plaintext);
+                let (_, body) = sealed.split_at_mut(nonce.len());
+                let tag = key.seal_in_place_separate_tag(unique, Aad::from(associated), body);
+                sealed.extend_from_slice(tag.map_err(failed)?.as_ref());
+                Ok(sealed)
             }
             Self::Long(key) => {
-                let nonce = XNonce::try_from(nonce).map_err(Error::internal)?;
+                let unique = XNonce::try_from(nonce).map_err(Error::internal)?;
                 let payload = Payload { msg: plaintext, aad: associated };
-                key.encrypt(&nonce, payload).map_err(Error::internal)
+                Ok([nonce, &key.encrypt(&unique, payload).map_err(Error::internal)?].concat())
             }
         }
     }

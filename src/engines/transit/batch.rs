@@ -1,9 +1,12 @@
 //! One operation on one item, or on many at once.
 
+use std::borrow::Cow;
+use std::fmt::Write as _;
+
 use base64::Engine as _;
-use base64::engine::general_purpose::STANDARD as BASE64;
 use serde_json::{Map, Value};
 
+use super::bulk::BASE64;
 use super::key::Key;
 use super::kind::Kind;
 use super::material::Extra;
@@ -11,12 +14,14 @@ use crate::request::{Error, Reply};
 
 /// What one item brings; a request without a batch is one item.
 #[derive(Clone, Debug, Default)]
-pub(super) struct Item(Map<String, Value>);
+pub(super) struct Item<'r>(Cow<'r, Map<String, Value>>);
 
-impl Item {
+impl Item<'_> {
     pub(super) fn new(fields: impl IntoIterator<Item = (&'static str, Option<Value>)>) -> Self {
         let fields = fields.into_iter();
-        Self(fields.filter_map(|(name, value)| Some((name.to_owned(), value?))).collect())
+        Self(Cow::Owned(
+            fields.filter_map(|(name, value)| Some((name.to_owned(), value?))).collect(),
+        ))
     }
 
     /// As it came; `None` where it is missing.
@@ -86,19 +91,19 @@ impl Item {
 }
 
 /// The items of a request, and whether they were given as a batch.
-pub(super) struct Items {
-    items: Vec<Item>,
+pub(super) struct Items<'r> {
+    items: Vec<Item<'r>>,
     is_batch: bool,
     /// Instead of 400, where some items failed and others did not.
     partial_code: Option<u16>,
 }
 
-impl Items {
+impl<'r> Items<'r> {
     /// # Errors
     /// [`Error::BadRequest`] where the batch is none.
     pub(super) fn new(
-        single: Item,
-        batch: Option<Value>,
+        single: Item<'r>,
+        batch: Option<&'r Value>,
         partial_code: Option<i64>,
     ) -> Result<Self, Error> {
         let partial_code = match partial_code {
@@ -109,33 +114,24 @@ impl Items {
                 )?)
             }
         };
-        let batch = match batch {
+        let items = match batch {
             None | Some(Value::Null) => {
                 return Ok(Self { items: vec![single], is_batch: false, partial_code });
             }
             // Of a form or a command line.
-            Some(Value::String(text)) => serde_json::from_str(&text).map_err(|error| {
-                Error::BadRequest(format!("failed to parse batch input: {error}"))
-            })?,
-            Some(batch) => batch,
+            Some(Value::String(text)) => {
+                let batch = serde_json::from_str(text).map_err(|error| {
+                    Error::BadRequest(format!("failed to parse batch input: {error}"))
+                })?;
+                let owned = |item: Item<'_>| Item(Cow::Owned(item.0.into_owned()));
+                items_of(&batch)?.into_iter().map(owned).collect()
+            }
+            Some(batch) => items_of(batch)?,
         };
-        let Value::Array(batch) = batch else {
-            return Err(Error::bad_request("batch_input must be a list of objects"));
-        };
-        if batch.is_empty() {
-            return Err(Error::bad_request("missing batch input to process"));
-        }
-        if batch.len() > ITEMS_MAX {
-            return Err(Error::BadRequest(format!("batch_input has more than {ITEMS_MAX} items")));
-        }
-        let items = batch.into_iter().map(|item| match item {
-            Value::Object(fields) => Ok(Item(fields)),
-            _ => Err(Error::bad_request("batch_input must be a list of objects")),
-        });
-        Ok(Self { items: items.collect::<Result<_, _>>()?, is_batch: true, partial_code })
+        Ok(Self { items, is_batch: true, partial_code })
     }
 
-    pub(super) fn items(&self) -> &[Item] {
+    pub(super) fn items(&self) -> &[Item<'r>] {
         &self.items
     }
 
@@ -147,7 +143,7 @@ impl Items {
     pub(super) async fn each(
         &self,
         kind: Kind,
-        mut run: impl FnMut(&Item) -> Result<Map<String, Value>, Error>,
+        mut run: impl FnMut(&Item<'_>) -> Result<Map<String, Value>, Error>,
     ) -> Result<Reply, Error> {
         if !self.is_batch {
             let Some(item) = self.items.first() else {
@@ -188,6 +184,21 @@ impl Items {
     }
 }
 
+fn items_of(batch: &Value) -> Result<Vec<Item<'_>>, Error> {
+    let no_objects = || Error::bad_request("batch_input must be a list of objects");
+    let batch = batch.as_array().ok_or_else(no_objects)?;
+    if batch.is_empty() {
+        return Err(Error::bad_request("missing batch input to process"));
+    }
+    if batch.len() > ITEMS_MAX {
+        return Err(Error::BadRequest(format!("batch_input has more than {ITEMS_MAX} items")));
+    }
+    batch
+        .iter()
+        .map(|item| Ok(Item(Cow::Borrowed(item.as_object().ok_or_else(no_objects)?))))
+        .collect()
+}
+
 /// `vault:v3:…`: the version, and what follows.
 ///
 /// # Errors
@@ -204,6 +215,17 @@ pub(super) fn split<'t>(text: &'t str, what: &str) -> Result<(u32, &'t str), Err
 pub(super) fn joined(version: u32, text: &str) -> String {
     format!("{PREFIX}{version}:{text}")
 }
+
+/// As [`joined`], of these bytes in base64, which are not copied.
+pub(super) fn joined_base64(version: u32, bytes: &[u8]) -> String {
+    let mut text = String::with_capacity(HEAD_BYTES_MAX + bytes.len().div_ceil(3) * 4);
+    // Memory takes whatever is written.
+    let _written = write!(text, "{PREFIX}{version}:");
+    BASE64.encode_string(bytes, &mut text);
+    text
+}
+
+const HEAD_BYTES_MAX: usize = "vault:v4294967295:".len();
 
 const PREFIX: &str = "vault:v";
 

@@ -1,16 +1,20 @@
 //! `encrypt/`, `decrypt/`, `rewrap/` and `datakey/`.
 
+use std::sync::Arc;
+
 use base64::Engine as _;
-use base64::engine::general_purpose::STANDARD as BASE64;
 use schemars::JsonSchema;
 use serde::Deserialize;
-use serde_json::{Map, Value, json};
+use serde_json::{Map, Value};
 
-use super::batch::{Item, Items, joined, split};
+use super::batch::{Item, Items, joined_base64, split};
+use super::bulk::BASE64;
 use super::key::Key;
 use super::keys::{Name, Wanted, make};
-use crate::framework::Call;
-use crate::request::{Error, Operation, Reply};
+use super::material::Version;
+use crate::framework::{Call, InPlace};
+use crate::request::{Error, Operation, Reply, Request};
+use crate::rng::{DrawnAhead, Rng};
 use crate::secret::Secret;
 
 #[derive(Deserialize, JsonSchema)]
@@ -32,7 +36,7 @@ pub(super) struct Encrypt {
     /// Of a key that is made now.
     convergent_encryption: Option<bool>,
     /// Many items at once, each with the fields above and a `reference` of the caller's.
-    batch_input: Option<Value>,
+    batch_input: Option<InPlace>,
     /// Status where some items fail and others do not.
     partial_failure_response_code: Option<i64>,
 }
@@ -50,7 +54,8 @@ pub(super) async fn encrypt(call: &mut Call<'_>, input: Encrypt) -> Result<Reply
         ("associated_data", input.associated_data),
         ("key_version", input.key_version),
     ]);
-    let items = Items::new(single, input.batch_input, input.partial_failure_response_code)?;
+    let batch = input.batch_input.map(|batch| batch.value(call.request));
+    let items = Items::new(single, batch, input.partial_failure_response_code)?;
     let key = match Key::find(call, &input.name).await? {
         Some(key) => key.in_use()?,
         None if call.request.operation == Operation::Update => {
@@ -58,8 +63,7 @@ pub(super) async fn encrypt(call: &mut Call<'_>, input: Encrypt) -> Result<Reply
                 return Err(Error::bad_request(super::key::NO_KEY));
             }
             // As in Vault: derived where a context is given.
-            let has_context =
-                |item: &Item| matches!(item.text("context"), Ok(Some(text)) if !text.is_empty());
+            let has_context = |item: &Item<'_>| matches!(item.text("context"), Ok(Some(text)) if !text.is_empty());
             let wanted = Wanted {
                 kind: input.r#type.as_deref().unwrap_or("aes256-gcm96"),
                 derived: items.items().iter().any(has_context),
@@ -71,27 +75,72 @@ pub(super) async fn encrypt(call: &mut Call<'_>, input: Encrypt) -> Result<Reply
         }
         None => return Err(Error::bad_request(super::key::NO_KEY)),
     };
+    let (nonces, mut cipher) = (nonces(call.rng, &key, &items), Cipher::new(&key));
     items
         .each(key.kind, |item| {
             let plaintext = item.bytes("plaintext")?.map(Secret::new);
             let plaintext =
                 plaintext.ok_or_else(|| Error::bad_request("missing plaintext to encrypt"))?;
-            let (ciphertext, number) = seal(call, &key, item, plaintext.expose())?;
-            Ok(fields(json!({ "ciphertext": ciphertext, "key_version": number })))
+            cipher.seal(call, item, plaintext.expose(), &nonces)
         })
         .await
 }
 
-fn seal(
-    call: &mut Call<'_>,
-    key: &Key,
-    item: &Item,
-    plaintext: &[u8],
-) -> Result<(String, u32), Error> {
-    let number = key.to_encrypt(item.number("key_version")?)?;
-    let extra = item.extra(key)?;
-    let sealed = key.version(call, number)?.encrypt(plaintext, &extra, call.rng)?;
-    Ok((joined(number, &BASE64.encode(sealed)), number))
+/// For all items at once. A copy of the machine that is made meanwhile gives each to the same plaintext.
+fn nonces<'r>(rng: &'r dyn Rng, key: &Key, items: &Items<'_>) -> DrawnAhead<'r> {
+    let each = if key.kind.is_aead() && !key.convergent { key.kind.nonce_bytes() } else { 0 };
+    DrawnAhead::new(rng, each * items.items().len().min(NONCES_AHEAD_MAX))
+}
+
+/// A key for the items of one request. Most of them name the same version, which is looked up once.
+struct Cipher<'k> {
+    key: &'k Key,
+    last: Option<(u32, Arc<Version>)>,
+}
+
+impl<'k> Cipher<'k> {
+    fn new(key: &'k Key) -> Self {
+        Self { key, last: None }
+    }
+
+    fn version(&mut self, call: &mut Call<'_>, number: u32) -> Result<&Version, Error> {
+        let version = match self.last.take() {
+            Some((last, version)) if last == number => version,
+            _ => self.key.version(call, number)?,
+        };
+        Ok(&self.last.insert((number, version)).1)
+    }
+
+    /// `ciphertext` and `key_version`.
+    fn seal(
+        &mut self,
+        call: &mut Call<'_>,
+        item: &Item<'_>,
+        plaintext: &[u8],
+        nonces: &dyn Rng,
+    ) -> Result<Map<String, Value>, Error> {
+        let number = self.key.to_encrypt(item.number("key_version")?)?;
+        let extra = item.extra(self.key)?;
+        let sealed = self.version(call, number)?.encrypt(plaintext, &extra, nonces)?;
+        // With room for what a batch adds.
+        let mut result = Map::with_capacity(3);
+        result.insert("ciphertext".into(), joined_base64(number, &sealed).into());
+        result.insert("key_version".into(), number.into());
+        Ok(result)
+    }
+
+    fn open(&mut self, call: &mut Call<'_>, item: &Item<'_>) -> Result<Secret<Vec<u8>>, Error> {
+        let ciphertext = item.text("ciphertext")?.filter(|text| !text.is_empty());
+        let ciphertext =
+            ciphertext.ok_or_else(|| Error::bad_request("missing ciphertext to decrypt"))?;
+        let (number, sealed) = split(ciphertext, "ciphertext")?;
+        let number = self.key.to_decrypt(number)?;
+        let sealed = BASE64
+            .decode(sealed)
+            .map_err(|_| Error::bad_request("invalid ciphertext: could not decode base64"))?;
+        let extra = item.extra(self.key)?;
+        self.version(call, number)?.decrypt(&sealed, &extra)
+    }
 }
 
 #[derive(Deserialize, JsonSchema)]
@@ -109,13 +158,13 @@ pub(super) struct Decrypt {
     /// Of `rewrap`; 0: the newest.
     key_version: Option<Value>,
     /// Many items at once, each with the fields above and a `reference` of the caller's.
-    batch_input: Option<Value>,
+    batch_input: Option<InPlace>,
     /// Status where some items fail and others do not.
     partial_failure_response_code: Option<i64>,
 }
 
 impl Decrypt {
-    fn items(self) -> Result<Items, Error> {
+    fn items(self, request: &Request) -> Result<Items<'_>, Error> {
         let single = Item::new([
             ("ciphertext", self.ciphertext),
             ("context", self.context),
@@ -123,44 +172,35 @@ impl Decrypt {
             ("associated_data", self.associated_data),
             ("key_version", self.key_version),
         ]);
-        Items::new(single, self.batch_input, self.partial_failure_response_code)
+        let batch = self.batch_input.map(|batch| batch.value(request));
+        Items::new(single, batch, self.partial_failure_response_code)
     }
 }
 
 pub(super) async fn decrypt(call: &mut Call<'_>, input: Decrypt) -> Result<Reply, Error> {
     let key = Key::load(call, &input.name).await?;
+    let mut cipher = Cipher::new(&key);
     input
-        .items()?
+        .items(call.request)?
         .each(key.kind, |item| {
-            let plaintext = open(call, &key, item)?;
-            Ok(fields(json!({ "plaintext": BASE64.encode(plaintext.expose()) })))
+            let plaintext = BASE64.encode(cipher.open(call, item)?.expose());
+            Ok(Map::from_iter([("plaintext".to_owned(), plaintext.into())]))
         })
         .await
 }
 
 pub(super) async fn rewrap(call: &mut Call<'_>, input: Decrypt) -> Result<Reply, Error> {
     let key = Key::load(call, &input.name).await?;
-    input
-        .items()?
+    let items = input.items(call.request)?;
+    let nonces = nonces(call.rng, &key, &items);
+    // Each has a version of its own.
+    let (mut old, mut new) = (Cipher::new(&key), Cipher::new(&key));
+    items
         .each(key.kind, |item| {
-            let plaintext = open(call, &key, item)?;
-            let (ciphertext, number) = seal(call, &key, item, plaintext.expose())?;
-            Ok(fields(json!({ "ciphertext": ciphertext, "key_version": number })))
+            let plaintext = old.open(call, item)?;
+            new.seal(call, item, plaintext.expose(), &nonces)
         })
         .await
-}
-
-fn open(call: &mut Call<'_>, key: &Key, item: &Item) -> Result<Secret<Vec<u8>>, Error> {
-    let ciphertext = item.text("ciphertext")?.filter(|text| !text.is_empty());
-    let ciphertext =
-        ciphertext.ok_or_else(|| Error::bad_request("missing ciphertext to decrypt"))?;
-    let (number, sealed) = split(ciphertext, "ciphertext")?;
-    let number = key.to_decrypt(number)?;
-    let sealed = BASE64
-        .decode(sealed)
-        .map_err(|_| Error::bad_request("invalid ciphertext: could not decode base64"))?;
-    let extra = item.extra(key)?;
-    key.version(call, number)?.decrypt(&sealed, &extra)
 }
 
 #[derive(Deserialize, JsonSchema)]
@@ -202,8 +242,7 @@ pub(super) async fn data_key(call: &mut Call<'_>, input: DataKey) -> Result<Repl
     let mut made = vec![0; bytes];
     call.rng.fill(&mut made);
     let made = Secret::new(made);
-    let (ciphertext, number) = seal(call, &key, &item, made.expose())?;
-    let mut data = fields(json!({ "ciphertext": ciphertext, "key_version": number }));
+    let mut data = Cipher::new(&key).seal(call, &item, made.expose(), call.rng)?;
     if shows {
         data.insert("plaintext".into(), BASE64.encode(made.expose()).into());
     }
@@ -216,3 +255,6 @@ pub(super) fn fields(value: Value) -> Map<String, Value> {
         _ => Map::new(),
     }
 }
+
+/// Drawing more would keep other requests waiting.
+const NONCES_AHEAD_MAX: usize = 4096;

@@ -291,16 +291,13 @@ impl Version {
         match &self.material {
             Material::Aead(kind, secret) => {
                 let key = self.key(secret, extra);
-                let mut sealed = vec![0; kind.nonce_bytes()];
+                let mut nonce = vec![0; kind.nonce_bytes()];
                 if extra.convergent {
-                    convergent_nonce(key.expose(), plaintext, extra, &mut sealed);
+                    convergent_nonce(key.expose(), plaintext, extra, &mut nonce);
                 } else {
-                    rng.fill(&mut sealed);
+                    rng.fill(&mut nonce);
                 }
-                let mut body =
-                    Aead::new(*kind, key.expose())?.seal(&sealed, &extra.associated, plaintext)?;
-                sealed.append(&mut body);
-                Ok(sealed)
+                Aead::new(*kind, key.expose())?.seal(&nonce, &extra.associated, plaintext)
             }
             Material::Rsa(rsa) => public::encrypt(&rsa.encrypting, plaintext),
             Material::Public(half) => {

@@ -2,6 +2,7 @@
 
 mod aead;
 mod batch;
+mod bulk;
 mod certificates;
 mod encrypt;
 mod export;

@@ -14,8 +14,8 @@ use super::kind::Kind;
 use super::rsa::Salt;
 use super::signature::{Manner, Marshaling, Padding};
 use crate::crypto::equal;
-use crate::framework::Call;
-use crate::request::{Error, Reply};
+use crate::framework::{Call, InPlace};
+use crate::request::{Error, Reply, Request};
 
 #[derive(Deserialize, JsonSchema)]
 pub(super) struct Sign {
@@ -47,7 +47,7 @@ pub(super) struct Sign {
     /// Of `verify`: as `hmac` gave it.
     hmac: Option<Value>,
     /// Many items at once, each with `input`, `context`, `signature`, `hmac` and a `reference`.
-    batch_input: Option<Value>,
+    batch_input: Option<InPlace>,
     /// Status where some items fail and others do not.
     partial_failure_response_code: Option<i64>,
 }
@@ -93,7 +93,7 @@ impl Sign {
         given.find(|name| !name.is_empty()).unwrap_or("sha2-256")
     }
 
-    fn items(&self) -> Result<Items, Error> {
+    fn items<'r>(&self, request: &'r Request) -> Result<Items<'r>, Error> {
         let single = Item::new([
             ("input", self.input.clone()),
             ("context", self.context.clone()),
@@ -101,7 +101,8 @@ impl Sign {
             ("signature", self.signature.clone()),
             ("hmac", self.hmac.clone()),
         ]);
-        Items::new(single, self.batch_input.clone(), self.partial_failure_response_code)
+        let batch = self.batch_input.as_ref().map(|batch| batch.value(request));
+        Items::new(single, batch, self.partial_failure_response_code)
     }
 }
 
@@ -120,7 +121,7 @@ pub(super) async fn sign(call: &mut Call<'_>, input: Sign) -> Result<Reply, Erro
     let key = Key::load(call, &input.name).await?;
     let manner = manner_of(&key, &input)?;
     input
-        .items()?
+        .items(call.request)?
         .each(key.kind, |item| {
             let message = message(item)?;
             let number = key.to_encrypt(item.number("key_version")?)?;
@@ -142,7 +143,7 @@ pub(super) async fn sign(call: &mut Call<'_>, input: Sign) -> Result<Reply, Erro
 
 pub(super) async fn verify(call: &mut Call<'_>, input: Sign) -> Result<Reply, Error> {
     let key = Key::load(call, &input.name).await?;
-    let items = input.items()?;
+    let items = input.items(call.request)?;
     items
         .each(key.kind, |item| {
             let signature = item.text("signature")?.filter(|text| !text.is_empty());
@@ -172,7 +173,7 @@ pub(super) async fn verify(call: &mut Call<'_>, input: Sign) -> Result<Reply, Er
 fn verify_signature(
     call: &mut Call<'_>,
     key: &Key,
-    item: &Item,
+    item: &Item<'_>,
     signature: &str,
     manner: &Manner,
 ) -> Result<bool, Error> {
@@ -190,7 +191,7 @@ fn verify_signature(
 fn verify_hmac(
     call: &mut Call<'_>,
     key: &Key,
-    item: &Item,
+    item: &Item<'_>,
     hmac: &str,
     hash: &str,
 ) -> Result<bool, Error> {
@@ -209,7 +210,7 @@ pub(super) async fn hmac(call: &mut Call<'_>, input: Sign) -> Result<Reply, Erro
     let hash = Hash::parse(input.hash_name())?;
     let key = Key::load(call, &input.name).await?;
     input
-        .items()?
+        .items(call.request)?
         .each(Kind::Hmac, |item| {
             let message = message(item)?;
             let number = key.to_encrypt(item.number("key_version")?)?;
@@ -222,6 +223,6 @@ pub(super) async fn hmac(call: &mut Call<'_>, input: Sign) -> Result<Reply, Erro
         .await
 }
 
-fn message(item: &Item) -> Result<Vec<u8>, Error> {
+fn message(item: &Item<'_>) -> Result<Vec<u8>, Error> {
     item.bytes("input")?.ok_or_else(|| Error::bad_request("missing input"))
 }

@@ -315,7 +315,7 @@ fn only_keys_of_the_type_can_be_imported() {
 async fn a_batch_does_not_hold_its_thread() {
     for (kind, turns) in [(Kind::Aes256, 100 / 16), (Kind::EcdsaP256, 99), (Kind::Rsa2048, 99)] {
         let batch = serde_json::Value::from(vec![serde_json::json!({}); 100]);
-        let items = Items::new(Item::default(), Some(batch), None).unwrap();
+        let items = Items::new(Item::default(), Some(&batch), None).unwrap();
         let mut run = Box::pin(items.each(kind, |_| Ok(serde_json::Map::new())));
         let mut pending = 0;
         while futures_util::poll!(&mut run).is_pending() {

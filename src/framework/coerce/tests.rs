@@ -104,3 +104,26 @@ fn big_integers_pass_through_what_is_not_declared_an_integer() {
     let (coerced, _) = fields().coerce(params).unwrap();
     assert_eq!(coerced["any"].to_string(), "12345678901234567890");
 }
+
+#[test]
+fn what_is_read_in_place_is_not_copied_and_names_no_other_parameter() {
+    #[derive(serde::Deserialize, JsonSchema)]
+    struct Input {
+        long: Option<InPlace>,
+        short: Option<String>,
+    }
+    let fields = Fields::of(&schemars::schema_for!(Input));
+    for long in [json!(["CANARY"]), json!("short"), json!(false), Value::Null] {
+        let params = json!({ "long": long, "short": "s" }).as_object().cloned().unwrap();
+        let request = crate::request::Request { params, ..Default::default() };
+        let copied = fields.copy(&request.params);
+        assert!(!json!(copied).to_string().contains("CANARY"));
+        for params in [copied, request.params.clone()] {
+            let (params, ignored) = fields.coerce(params).unwrap();
+            let input: Input = serde_json::from_value(params.into()).unwrap();
+            assert_eq!((input.short.as_deref(), ignored.len()), (Some("s"), 0));
+            let read = input.long.map(|long| long.value(&request));
+            assert_eq!(read, Some(&long).filter(|long| !long.is_null()));
+        }
+    }
+}

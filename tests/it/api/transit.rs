@@ -1,3 +1,5 @@
+use std::collections::BTreeSet;
+
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD as BASE64;
 use serde_json::{Value, json};
@@ -163,6 +165,47 @@ fn a_batch_answers_each_item_and_400_where_one_fails() {
     let mut partial = batch.clone();
     partial["partial_failure_response_code"] = 207.into();
     assert_eq!(server.write("transit/encrypt/a", &partial).unwrap().status, Some(207));
+}
+
+#[test]
+fn each_item_of_a_batch_has_its_own_version_and_its_own_nonce() {
+    let server = server();
+    // More than are drawn at once.
+    for (kind, count) in [("aes256-gcm96", 4100), ("xchacha20-poly1305", 7)] {
+        write(&server, &format!("keys/{kind}"), &json!({ "type": kind })).unwrap();
+        write(&server, &format!("keys/{kind}/rotate"), &json!({})).unwrap();
+        let all = |path: &str, items: Value| {
+            let answer =
+                write(&server, &format!("{path}/{kind}"), &json!({ "batch_input": items }));
+            answer.unwrap()["batch_results"].as_array().cloned().unwrap()
+        };
+        let versions = || [1, 1, 2].into_iter().cycle().take(count);
+        let items =
+            versions().map(|version| json!({ "plaintext": "YQ==", "key_version": version }));
+        let sealed = all("encrypt", items.collect());
+        let rewrapped = all("rewrap", json!(sealed));
+        for results in [&sealed, &rewrapped] {
+            assert!(
+                results
+                    .iter()
+                    .map(|result| &result["key_version"])
+                    .eq(&versions().map(Value::from).collect::<Vec<_>>())
+            );
+            // Alone, where no other item's version is at hand.
+            for result in results.iter().take(4) {
+                let alone = json!({ "ciphertext": result["ciphertext"] });
+                let opened = write(&server, &format!("decrypt/{kind}"), &alone).unwrap();
+                assert_eq!(opened["plaintext"], "YQ==");
+            }
+        }
+        let nonce =
+            |result: &Value| text(&result["ciphertext"])["vault:v1:".len()..][..16].to_owned();
+        let nonces: BTreeSet<String> = sealed.iter().chain(&rewrapped).map(nonce).collect();
+        assert_eq!(nonces.len(), 2 * count);
+        // As a form or a command line gives it.
+        let opened = all("decrypt", json!(sealed).to_string().into());
+        assert_eq!(opened, vec![json!({ "plaintext": "YQ==", "reference": "" }); count]);
+    }
 }
 
 #[test]
