@@ -124,6 +124,10 @@ pub(super) async fn read(
                 return Err(too_large());
             }
             limits.budget.grow(&mut share, length)?;
+            // Most come in one piece, which needs no copy.
+            if read.is_empty() && body.is_end_stream() {
+                return Ok((bytes, share));
+            }
             read.extend_from_slice(&bytes);
         }
         Ok((read.freeze(), share))
