@@ -102,5 +102,5 @@ const GOALS: [(&str, &[Goal]); 7] = [
     ("approle-login", &[Goal::Rate("bao", 15.0), STANDBY]),
     // Of all work, these cost a standby most: they are long.
     ("kv-list", &[STANDBY]),
-    ("encrypt-100", &[STANDBY]),
+    ("encrypt-100", &[Goal::Rate("bao", 6.0), STANDBY]),
 ];

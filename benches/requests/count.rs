@@ -63,6 +63,8 @@ fn count() -> Vec<(String, [u64; 2])> {
     let done = Command::new("valgrind")
         .args(["--tool=callgrind", "--compress-strings=no", "--compress-pos=no"])
         .args(["--toggle-collect=requests::counted", "--dump-after=requests::counted"])
+        // Else the calls of other threads count, as far as they have come.
+        .arg("--separate-threads=yes")
         .arg(format!("--callgrind-out-file={}", profile.display()))
         .arg(std::env::current_exe().unwrap())
         .arg("counted")
@@ -71,10 +73,10 @@ fn count() -> Vec<(String, [u64; 2])> {
     assert!(done.status.success(), "{}", String::from_utf8_lossy(&done.stderr));
     let names = String::from_utf8(done.stdout).unwrap();
     let read = |(name, number): (&str, usize)| {
-        let part = fs::read_to_string(profile.with_extension(number.to_string())).unwrap();
+        let part = fs::read_to_string(profile.with_extension(format!("{number}-01"))).unwrap();
         (name.to_owned(), [instructions(&part), allocations(&part)].map(|sum| sum / COUNTED as u64))
     };
-    names.lines().zip(2..).map(read).collect()
+    names.lines().zip((2..).step_by(2)).map(read).collect()
 }
 
 fn instructions(profile: &str) -> u64 {

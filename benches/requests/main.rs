@@ -34,8 +34,9 @@ fn main() {
         Some("counted") => {
             let costs = costs();
             costs.iter().for_each(|cost| println!("{}", cost.name));
-            // Valgrind's first part has the calls that came before, too.
-            costs.iter().take(1).chain(&costs).for_each(counted);
+            // The first of valgrind's parts in which a function makes a call also has all that it has
+            // made before: so each runs twice, and the second counts.
+            costs.iter().flat_map(|cost| [cost, cost]).for_each(counted);
         }
         _ => {
             for cost in costs() {
@@ -67,14 +68,18 @@ impl Cost {
 fn costs() -> Vec<Cost> {
     let secret = json!({ "data": { "user": "app", "password": "p".repeat(1024) } });
     let text = "A".repeat(1367) + "=";
+    let batch = vec![json!({ "plaintext": text }); 20];
     let (read, update) = (Operation::Read, Operation::Update);
-    let asked: [(&str, Operation, &str, Value); 6] = [
+    let asked: [(&str, Operation, &str, Value); 9] = [
         ("kv-read", read, "secret/data/a/b", Value::Null),
         ("kv-write", update, "secret/data/a/b", secret.clone()),
         ("token-create", update, "auth/token/create", json!({ "ttl": "1h" })),
         ("token-lookup", read, "auth/token/lookup-self", Value::Null),
         ("approle-login", update, "auth/approle/login", Value::Null),
         ("encrypt", update, "transit/encrypt/aes", json!({ "plaintext": text })),
+        ("encrypt-batch", update, "transit/encrypt/aes", json!({ "batch_input": batch })),
+        ("kv-list", Operation::List, "secret/metadata/names/", Value::Null),
+        ("audited-read", read, "secret/data/a/b", Value::Null),
     ];
     let made = asked.into_iter().map(|(name, operation, path, mut params)| {
         let server = Server::new();
@@ -86,8 +91,11 @@ fn costs() -> Vec<Cost> {
         server.write("transit/keys/aes", &json!({})).unwrap();
         let policy = r#"path "*" { capabilities = ["create", "read", "update", "list"] }"#;
         server.write("sys/policies/acl/load", &json!({ "policy": policy })).unwrap();
-        if name == "approle-login" {
-            params = role(&server);
+        match name {
+            "approle-login" => params = role(&server),
+            "kv-list" => names(&server),
+            "audited-read" => audit(&server),
+            _ => {}
         }
         let made = server.write("auth/token/create", &json!({ "policies": ["load"] })).unwrap();
         let token = made.auth.unwrap().client_token;
@@ -104,6 +112,20 @@ fn role(server: &Server) -> Value {
     let id = data(server.read("auth/approle/role/load/role-id").unwrap());
     let secret = data(server.write("auth/approle/role/load/secret-id", &json!({})).unwrap());
     json!({ "role_id": id["role_id"], "secret_id": secret["secret_id"] })
+}
+
+fn names(server: &Server) {
+    for name in 0..200 {
+        server
+            .write(&format!("secret/data/names/{name}"), &json!({ "data": { "a": "" } }))
+            .unwrap();
+    }
+}
+
+/// The record is made as for any file; what the device's own thread does is not counted.
+fn audit(server: &Server) {
+    let device = json!({ "type": "file", "options": { "file_path": "discard" } });
+    server.write("sys/audit/file", &device).unwrap();
 }
 
 /// Valgrind counts what happens in here.
