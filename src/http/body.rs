@@ -40,8 +40,9 @@ impl Upload {
         self.chunks
     }
 
-    pub(super) fn whole(bytes: Bytes) -> Self {
-        Self::new(stream::iter([Ok(bytes)]).boxed())
+    /// A copy: what [`read`] gives may hold a connection's whole buffer, which no [`Share`] is for.
+    pub(super) fn whole(bytes: &[u8]) -> Self {
+        Self::new(stream::iter([Ok(Bytes::copy_from_slice(bytes))]).boxed())
     }
 
     pub(super) fn streamed(body: Incoming, chunk_timeout: Option<Duration>) -> Self {

@@ -215,7 +215,7 @@ impl Service {
         };
         let (bytes, mut share) = body::read(body, &limits).await?;
         if head.body() == BodyKind::Binary {
-            return Ok((head.into_request(id), Some(Upload::whole(bytes)), share));
+            return Ok((head.into_request(id), Some(Upload::whole(&bytes)), share));
         }
         let parsed_bytes = head.weigh(&bytes, self.settings.json)?;
         self.budget.grow(&mut share, bytes.len().saturating_add(parsed_bytes))?;
