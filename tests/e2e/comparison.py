@@ -129,8 +129,11 @@ def normal(value, server, name=""):
     if name in TEXTS and isinstance(value, str):
         return "<text>"
     if isinstance(value, str):
+        text = value
+        for pattern, stands_for in LONG_AND_DRAWN:
+            text = re.sub(pattern, stands_for, text)
         # Its digits may stand in what was drawn, too.
-        text = re.sub(rf"\b{server.port}\b", "<port>", value)
+        text = re.sub(rf"\b{server.port}\b", "<port>", text)
         text = text.replace(server.token, "<token>") if server.token else text
         for pattern, stands_for in VOLATILE:
             text = re.sub(pattern, stands_for, text)
@@ -180,6 +183,12 @@ KEPT = {}
 UUID = "[0-9a-f]{8}-[0-9a-f]{4}-[0-9a-f]{4}-[0-9a-f]{4}-[0-9a-f]{12}"
 SERIAL = "[0-9a-f]{2}(:[0-9a-f]{2}){15,}"
 
+# Left out first: by chance a part of these looks like something else, such as the end of a lease's id.
+LONG_AND_DRAWN = [
+    (r"vault:v(\d+):[A-Za-z0-9+/=_-]+", r"vault:v\1:<sealed>"),
+    (r"-----BEGIN [\s\S]*-----\n?", "<pem>"),
+]
+
 VOLATILE = [
     (r"\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d(\.\d+)?(Z|[+-]\d\d:\d\d)", "<time>"),
     (UUID, "<uuid>"),
@@ -193,8 +202,6 @@ VOLATILE = [
     (r"^(v-\w+-r-|V_\w+_R_)[A-Za-z0-9]{20}[-_]\d+$", "<user>"),
     (f"^{SERIAL}$", "<serial>"),
     (r"hmac-sha256:[0-9a-f]{64}", "hmac-sha256:<hash>"),
-    (r"vault:v(\d+):[A-Za-z0-9+/=_-]+", r"vault:v\1:<sealed>"),
-    (r"-----BEGIN [\s\S]*-----\n?", "<pem>"),
     # Ours stands in the frame that a policy's denial has everywhere; clients search for the words within.
     (r"^1 error occurred:\n\t\* permission denied\n\n$", "permission denied"),
     (r'(effective max_ttl of) "[^"]+"', r'\1 "<time>"'),

@@ -12,7 +12,7 @@ import requests_of_ocsp
 import requests_of_operators
 import requests_of_vouched_logins
 from cluster import Cluster
-from comparison import KEPT, differences, exchange, read_differences, send
+from comparison import KEPT, differences, exchange, normal, read_differences, send
 from databases import Mariadb, Mongodb, Postgres, Redis, program
 from harness import Case, Process, Server, clean_env, free_port, start_bao, start_dev, wait_for
 from openid_provider import id_token, start_provider
@@ -105,6 +105,11 @@ class Differential(Case):
         pair = start_dev(self.fresh()), start_bao(self.fresh())
         requests = requests_of_keys_of_clients.rows() + requests_of_ocsp.rows()
         self.compare("differences_of_keys_of_clients.txt", [("keys", requests, pair)])
+
+    def test_a_signature_is_left_out_whatever_it_happens_to_hold(self):
+        server = Server("http://127.0.0.1:8200", "", None)
+        for drawn in ("MEUC/" + "a" * 24, "MEUC-kv_0123abcd-x", "MEUC/8200/x"):
+            self.assertEqual(normal(f"vault:v1:{drawn}", server), "vault:v1:<sealed>")
 
     def fresh(self):
         return tempfile.mkdtemp(dir=self.folder)
