@@ -252,6 +252,17 @@ fn nothing_secret_stands_in_clear() {
 }
 
 #[test]
+fn a_content_type_is_in_the_clear_only_if_it_is_the_replys_own() {
+    let written = |reply: &Reply| {
+        case().entry(Side::Response(Ok(reply)))["response"]["data"]["http_content_type"].clone()
+    };
+    let raw = RawBody { content_type: "text/plain".into(), bytes: Bytes::new() };
+    assert_eq!(written(&Reply { body: Body::Raw(raw), ..Reply::default() }), "text/plain");
+    let secret = Reply::data(Map::from_iter([("http_content_type".into(), "CANARY".into())]));
+    assert_eq!(written(&secret), h("CANARY"));
+}
+
+#[test]
 fn errors_stand_in_vaults_frame_and_the_text_is_hashed() {
     let case = case();
     let frame = |text: &str| json!(format!("1 error occurred:\n\t* {text}\n\n"));

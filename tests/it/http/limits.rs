@@ -33,6 +33,17 @@ async fn a_body_beyond_the_limit_is_refused_by_its_length_or_as_it_comes() {
 }
 
 #[tokio::test]
+async fn a_body_larger_than_what_is_read_at_once_arrives_whole() {
+    let server = Server::start(|_| {}).await;
+    let params = json!({ "a": "x".repeat(900_000) });
+    let body = params.to_string();
+    let head = format!("POST /v1/a HTTP/1.1\r\nHost: x\r\nContent-Length: {}\r\n\r\n", body.len());
+    let response = server.raw(head + &body).await;
+    assert_eq!(response.status, 200);
+    assert!(response.json()["data"]["params"] == params);
+}
+
+#[tokio::test]
 async fn an_upload_is_handed_over_unread() {
     let server = Server::start(|_| {}).await;
     let response = server
