@@ -12,11 +12,12 @@ pub fn hex(bytes: &[u8]) -> String {
 
 /// Appends what [`hex`] makes.
 pub fn push_hex(text: &mut String, bytes: &[u8]) {
-    for byte in bytes {
-        for digit in [byte >> 4, byte & 0xf] {
-            text.push(char::from(digit + if digit < 10 { b'0' } else { b'a' - 10 }));
-        }
-    }
+    // As bytes, and without a branch: so the compiler takes many at once. Audit writes one hash for each text.
+    let digit = |half: u8| half + b'0' + u8::from(half > 9) * (b'a' - b'0' - 10);
+    let mut all = std::mem::take(text).into_bytes();
+    all.extend(bytes.iter().flat_map(|byte| [digit(byte >> 4), digit(byte & 0xf)]));
+    // Digits after a text are a text.
+    *text = String::from_utf8(all).unwrap_or_default();
 }
 
 /// Bytes of an even number of digits, at least two, in upper or lower case; `None` where the text

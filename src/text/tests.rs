@@ -4,6 +4,11 @@ use super::*;
 fn bytes_are_two_digits_each() {
     // RFC 4648, section 10.
     assert_eq!(hex(b"foobar"), "666f6f626172");
+    for byte in 0..=u8::MAX {
+        let mut text = "ä".to_owned();
+        push_hex(&mut text, &[byte]);
+        assert_eq!(text, format!("ä{byte:02x}"));
+    }
     assert_eq!(hex(&[0x00, 0x0f, 0xf0, 0xff]), "000ff0ff");
     assert_eq!(hex(b""), "");
     assert_eq!(of_hex("666F6f626172").as_deref(), Some(&b"foobar".to_vec()));
