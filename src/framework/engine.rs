@@ -77,6 +77,8 @@ pub struct Found {
     pub needs: Needs,
     pub acts_outside: bool,
     acts_on: Option<Operation>,
+    /// See [`Route::compute`].
+    pub computes: bool,
     pub login: bool,
     pub tells_create: bool,
     /// Acts outside, and says beforehand what it is going to do.
@@ -178,6 +180,7 @@ impl<S: Send + Sync + 'static> Mount for Open<S> {
             needs: route.needs,
             acts_outside: route.acts_outside,
             acts_on: route.acts_on,
+            computes: route.computes,
             login: route.login,
             tells_create: route.exists.is_some(),
             intends: matches!(route.prepare, Some(Prepare::Intent(..))),

@@ -47,6 +47,7 @@ pub struct Route<S = ()> {
     pub(super) acts_outside: bool,
     /// The one operation that does, where others do not.
     pub(super) acts_on: Option<Operation>,
+    pub(super) computes: bool,
     pub(super) login: bool,
     pub(super) lock_name: Option<fn(&Params) -> Option<String>>,
     pub(super) handlers: Vec<(Operation, Box<dyn ErasedHandler<S, Reply>>)>,
@@ -64,6 +65,7 @@ impl<S: Send + Sync + 'static> Route<S> {
             needs: Needs::Active,
             acts_outside: false,
             acts_on: None,
+            computes: false,
             login: false,
             lock_name: None,
             handlers: Vec::new(),
@@ -235,6 +237,17 @@ impl<S: Send + Sync + 'static> Route<S> {
     #[must_use]
     pub fn write<I: Input>(self, handler: impl for<'c> Handler<'c, S, I, Reply> + 'static) -> Self {
         self.on(Operation::Update, handler)
+    }
+
+    /// As [`Self::write`], where the answer follows from the request and what is stored, and as a rule nothing
+    /// is written: a standby that answers reads answers this too. What does write is sent on, and runs again.
+    #[must_use]
+    pub fn compute<I: Input>(
+        mut self,
+        handler: impl for<'c> Handler<'c, S, I, Reply> + 'static,
+    ) -> Self {
+        self.computes = true;
+        self.write(handler)
     }
 
     pub fn template(&self) -> &'static str {

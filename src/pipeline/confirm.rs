@@ -24,7 +24,7 @@ pub(super) enum Confirmation {
 }
 
 impl Pipeline {
-    /// A read finds out first. What may write is confirmed by its entry.
+    /// A read finds out first, as does all that a standby answers. What may write is confirmed by its entry.
     pub(super) async fn first_point(
         &self,
         request: &Request,
@@ -39,7 +39,8 @@ impl Pipeline {
             }
             *confirmation = Confirmation::Outstanding;
         }
-        let reads = request.operation == Operation::Read || request.operation.lists();
+        let reads =
+            self.reads_only || request.operation == Operation::Read || request.operation.lists();
         if reads && *confirmation == Confirmation::Outstanding {
             *confirmation = Confirmation::Quorum;
         }

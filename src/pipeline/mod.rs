@@ -431,6 +431,10 @@ impl Pipeline {
         if txn.wrote_nothing() {
             return self.confirm(txn, known.confirmation).await;
         }
+        // Its log would refuse the entry: no room is waited for.
+        if self.reads_only {
+            return Err(Error::NotActive);
+        }
         let batch = match txn.into_batch() {
             Ok(Some(batch)) => batch,
             Ok(None) if known.confirmation == Confirmation::Outstanding => {

@@ -3,9 +3,10 @@
 
 use std::sync::Arc;
 
-use super::{Parts, Pipeline};
+use super::{Parts, Pipeline, log_error};
 use crate::log::ReplicatedLog;
-use crate::request::{Error, Request};
+use crate::namespace;
+use crate::request::{Error, Operation, Request};
 use crate::router::Target;
 use crate::txn::Txn;
 
@@ -26,6 +27,24 @@ impl Pipeline {
         Self { reads_only: true, ..reader }
     }
 
+    /// Whether it is worth a try, which begins with a question to the leader: writes are not to wait for that.
+    /// A guess, by what this node has applied so far; nothing is answered on it.
+    pub async fn may_answer(&self, request: &Request) -> bool {
+        match request.operation {
+            Operation::Read | Operation::List | Operation::Help => true,
+            Operation::Update => Box::pin(self.seems_to_compute(request)).await.unwrap_or(false),
+            _ => false,
+        }
+    }
+
+    async fn seems_to_compute(&self, request: &Request) -> Result<bool, Error> {
+        let point = self.log.begin_unconfirmed().await.map_err(log_error)?;
+        let mut txn = self.barrier.begin(point, self.clock.now())?;
+        let resolved = namespace::resolve(&mut txn, &request.namespace, &request.path)?;
+        let target = self.router.resolve(&mut txn, &resolved.namespace, &resolved.path)?;
+        Ok(target.and_then(|target| target.found).is_some_and(|found| found.computes))
+    }
+
     /// Before anything is audited, or asked of the token.
     ///
     /// # Errors
@@ -42,7 +61,10 @@ impl Pipeline {
             target.entry.kind != "system" || target.path.starts_with("internal/ui/mounts")
         };
         let found = target.and_then(|target| target.found);
-        let reads = found.is_some_and(|found| !found.login && !found.acts(request.operation));
+        let reads = found.is_some_and(|found| {
+            let writes = request.operation == Operation::Update && !found.computes;
+            !writes && !found.login && !found.acts(request.operation)
+        });
         if !reads || !target.is_some_and(is_state) || self.is_limited(txn, request, target)? {
             return Err(Error::NotActive);
         }

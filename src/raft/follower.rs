@@ -98,6 +98,13 @@ impl ReplicatedLog for FollowerLog {
         Box::pin(self.read())
     }
 
+    /// What this node has applied, however far behind that is.
+    fn begin_unconfirmed(&self) -> BoxFuture<'_, Result<Point, LogError>> {
+        let leadership = self.log.leader().borrow().as_ref().map(|leader| leader.leadership);
+        let point = leadership.map(|leadership| Point { leadership, view: self.log.state.view() });
+        Box::pin(std::future::ready(point.ok_or(LogError::NotLeader)))
+    }
+
     fn propose(&self, _: Bytes) -> BoxFuture<'_, Result<Applied, LogError>> {
         Box::pin(async { Err(LogError::NotLeader) })
     }

@@ -11,7 +11,7 @@ use super::consensus::{Consensus, Role};
 use super::control::Control;
 use super::service::Service;
 use crate::pipeline::Pipeline;
-use crate::request::{Error, Operation, Reply, Request};
+use crate::request::{Error, Reply, Request};
 
 impl Node {
     /// From now on this node answers reads while another leads, as of the moment at which they
@@ -28,13 +28,11 @@ impl Service {
     /// `None` where the active node is to answer. What it did not answer has changed nothing.
     pub(super) async fn read_here(&self, request: &Request) -> Option<Result<Reply, Error>> {
         let reader = self.reader.get()?;
-        let reads =
-            matches!(request.operation, Operation::Read | Operation::List | Operation::Help);
         let is_standby = matches!(self.control.consensus.role(), Role::Standby(Some(_)));
         if !is_standby
-            || !reads
             || request.wrap_ttl.is_some()
             || request.headers.contains_key(FORWARD)
+            || !reader.may_answer(request).await
         {
             return None;
         }

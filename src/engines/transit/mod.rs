@@ -46,19 +46,19 @@ pub fn engine() -> Result<Engine, Overlap> {
             .read(import::wrapping_key),
         Route::new("encrypt/{name}", "Encrypt, with a key that is made if it is missing.")
             .exists(encrypt::exists)
-            .write(encrypt::encrypt),
-        Route::new("decrypt/{name}", "Decrypt.").write(encrypt::decrypt),
+            .compute(encrypt::encrypt),
+        Route::new("decrypt/{name}", "Decrypt.").compute(encrypt::decrypt),
         Route::new("rewrap/{name}", "Encrypt again with the newest version, without showing it.")
-            .write(encrypt::rewrap),
+            .compute(encrypt::rewrap),
         Route::new("datakey/{plaintext}/{name}", "A new key, encrypted with another.")
-            .write(encrypt::data_key),
-        Route::new("sign/{name}", "Sign.").write(sign::sign),
-        Route::new("sign/{name}/{urlalgorithm}", "Sign with this hash.").write(sign::sign),
-        Route::new("verify/{name}", "Verify a signature or an HMAC.").write(sign::verify),
-        Route::new("verify/{name}/{urlalgorithm}", "Verify with this hash.").write(sign::verify),
-        Route::new("hmac/{name}", "Compute an HMAC.").write(sign::hmac),
+            .compute(encrypt::data_key),
+        Route::new("sign/{name}", "Sign.").compute(sign::sign),
+        Route::new("sign/{name}/{urlalgorithm}", "Sign with this hash.").compute(sign::sign),
+        Route::new("verify/{name}", "Verify a signature or an HMAC.").compute(sign::verify),
+        Route::new("verify/{name}/{urlalgorithm}", "Verify with this hash.").compute(sign::verify),
+        Route::new("hmac/{name}", "Compute an HMAC.").compute(sign::hmac),
         Route::new("hmac/{name}/{urlalgorithm}", "Compute an HMAC with this hash.")
-            .write(sign::hmac),
+            .compute(sign::hmac),
         Route::new("export/{type}/{name}", "All versions of an exportable key.")
             .read(export::export),
         Route::new("export/{type}/{name}/{version}", "One version of an exportable key.")
@@ -74,12 +74,12 @@ pub fn engine() -> Result<Engine, Overlap> {
         Route::new("restore", "A key from its backup.").write(export::restore),
         Route::new("restore/{name}", "A key from its backup, by another name.")
             .write(export::restore),
-        Route::new("random", "Random bytes.").write(settings::random),
+        Route::new("random", "Random bytes.").compute(settings::random),
         Route::new("random/{source}", "Random bytes, from this source or so many.")
-            .write(settings::random),
-        Route::new("random/{source}/{urlbytes}", "So many random bytes.").write(settings::random),
-        Route::new("hash", "Hash.").write(settings::hash),
-        Route::new("hash/{urlalgorithm}", "Hash with this function.").write(settings::hash),
+            .compute(settings::random),
+        Route::new("random/{source}/{urlbytes}", "So many random bytes.").compute(settings::random),
+        Route::new("hash", "Hash.").compute(settings::hash),
+        Route::new("hash/{urlalgorithm}", "Hash with this function.").compute(settings::hash),
         Route::new("config/keys", "Settings of all keys.")
             .read(settings::read_keys)
             .write(settings::write_keys),

@@ -150,6 +150,92 @@ async fn read_that_changes_something_is_the_active_nodes() {
     assert!(matches!(refused, Err(Error::TooManyWith { .. })), "{refused:?}");
 }
 
+fn post(path: &str, token: &str, body: &Value) -> Request {
+    Request {
+        operation: Operation::Update,
+        path: path.to_owned(),
+        token: Some(Arc::new(Secret::new(token.to_owned()))),
+        params: body.as_object().unwrap().clone(),
+        ..Request::default()
+    }
+}
+
+/// What the node answers itself; `None` where it names the active one.
+async fn computed(node: &Node, mut request: Request) -> Option<Result<Value, Error>> {
+    request.headers.insert(NO_FORWARDING.0.into(), vec![NO_FORWARDING.1.into()]);
+    let answer = Box::pin(node.running.node.service.answer(request)).await;
+    answer.redirect.is_none().then(|| match answer.outcome?.body {
+        Body::Data(data) => Ok(Value::Object(data)),
+        body => panic!("{body:?}"),
+    })
+}
+
+/// As [`reading`], with a mount `t/` and its key `k`, which the second node knows of.
+async fn with_a_key() -> ([Node; 3], String) {
+    let (nodes, root) = reading().await;
+    nodes[0].write("sys/mounts/t", &root, json!({ "type": "transit" })).await.unwrap();
+    nodes[0].write("t/keys/k", &root, json!({})).await.unwrap();
+    read(&nodes[1], "t/keys/k", &root, &[]).await.outcome.unwrap();
+    (nodes, root)
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn standby_encrypts_itself_and_with_keys_as_they_are_now() {
+    let ([a, b, _c], root) = with_a_key().await;
+    let here =
+        async |path: &str, body: Value| computed(&b, post(path, &root, &body)).await.unwrap();
+    let mut before = here("t/encrypt/k", json!({ "plaintext": "YQ==" })).await.unwrap();
+    for version in 2..30 {
+        a.write("t/keys/k/rotate", &root, json!({})).await.unwrap();
+        let now = here("t/rewrap/k", json!({ "ciphertext": before["ciphertext"] })).await.unwrap();
+        assert_eq!(now["key_version"], version);
+        a.write("t/keys/k/config", &root, json!({ "min_decryption_version": version }))
+            .await
+            .unwrap();
+        let refused = here("t/decrypt/k", before).await;
+        assert!(matches!(refused, Err(Error::BadRequest(_))), "{refused:?}");
+        assert_eq!(here("t/decrypt/k", now.clone()).await.unwrap()["plaintext"], "YQ==");
+        before = now;
+    }
+    let hmac = here("t/hmac/k", json!({ "input": "YQ==" })).await.unwrap()["hmac"].clone();
+    let verified = here("t/verify/k", json!({ "input": "YQ==", "hmac": hmac })).await;
+    assert_eq!(verified.unwrap()["valid"], true);
+    let stranger = made(&a, &root, json!({ "policies": ["default"] })).await;
+    let refused = computed(&b, post("t/decrypt/k", &stranger, &before)).await;
+    assert!(matches!(refused, Some(Err(Error::Denied))), "{refused:?}");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn standby_hands_out_nothing_under_a_key_that_it_has_made_itself() {
+    let ([a, b, _c], root) = with_a_key().await;
+    let plain = json!({ "plaintext": "YQ==" });
+    assert!(computed(&b, post("t/encrypt/new", &root, &plain)).await.is_none());
+    assert!(read(&a, "t/keys/new", &root, &[]).await.outcome.is_err());
+    let sealed = b.write("t/encrypt/new", &root, plain).await.unwrap();
+    assert_eq!(a.write("t/decrypt/new", &root, sealed).await.unwrap()["plaintext"], "YQ==");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn write_is_neither_tried_by_a_standby_nor_taken_where_it_is_tried() {
+    let ([a, _b, _c], root) = with_a_key().await;
+    // Over a log that would take the entry.
+    let pipeline = &a.running.node.pipeline;
+    let reader = pipeline.reader(pipeline.log.clone());
+    let nothing = json!({});
+    assert!(reader.may_answer(&post("t/random", &root, &nothing)).await);
+    for path in ["t/keys/k/rotate", "kv/encrypt/k", "nowhere/encrypt/k", "auth/token/create"] {
+        let request = post(path, &root, &nothing);
+        assert!(!reader.may_answer(&request).await, "{path}");
+        assert!(matches!(reader.handle(&request).await, Err(Error::NotActive)), "{path}");
+    }
+    // Neither one that would write nothing, nor one that turns out to write.
+    let plain = json!({ "plaintext": "YQ==" });
+    for request in [post("t/keys/k", &root, &nothing), post("t/encrypt/new", &root, &plain)] {
+        let outcome = reader.handle(&request).await;
+        assert!(matches!(outcome, Err(Error::NotActive)), "{}: {outcome:?}", request.path);
+    }
+}
+
 #[tokio::test(flavor = "multi_thread")]
 async fn standby_without_a_leader_answers_nothing_and_a_sealed_one_neither() {
     let ([a, b, c], root) = reading().await;
@@ -164,14 +250,7 @@ async fn standby_without_a_leader_answers_nothing_and_a_sealed_one_neither() {
 }
 
 async fn made(node: &Node, root: &str, body: Value) -> String {
-    let body = body.as_object().unwrap().clone();
-    let request = Request {
-        operation: Operation::Update,
-        path: "auth/token/create".into(),
-        token: Some(Arc::new(Secret::new(root.to_owned()))),
-        params: body,
-        ..Request::default()
-    };
+    let request = post("auth/token/create", root, &body);
     let reply = Box::pin(node.running.node.service.answer(request)).await.outcome.unwrap();
     reply.auth.unwrap().client_token
 }
