@@ -3,7 +3,7 @@
 
 use std::sync::Arc;
 
-use super::{Parts, Pipeline, log_error};
+use super::{Parts, Pipeline, log_error, past};
 use crate::log::ReplicatedLog;
 use crate::namespace;
 use crate::request::{Error, Operation, Request};
@@ -49,7 +49,7 @@ impl Pipeline {
     ///
     /// # Errors
     /// [`Error::NotActive`] where the active node is to answer: it alone counts requests, logs
-    /// people in, acts outside, and knows of the cluster what `sys` tells.
+    /// people in, acts outside, has the snapshot that is loaded, and knows of the cluster what `sys` tells.
     pub(super) fn refuse_of_active(
         &self,
         txn: &mut Txn,
@@ -65,7 +65,11 @@ impl Pipeline {
             let writes = request.operation == Operation::Update && !found.computes;
             !writes && !found.login && !found.acts(request.operation)
         });
-        if !reads || !target.is_some_and(is_state) || self.is_limited(txn, request, target)? {
+        if !reads
+            || !target.is_some_and(is_state)
+            || past::wanted(request).is_some()
+            || self.is_limited(txn, request, target)?
+        {
             return Err(Error::NotActive);
         }
         Ok(())

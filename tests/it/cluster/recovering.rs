@@ -81,6 +81,8 @@ async fn secrets_are_read_and_brought_back_through_any_node() {
     a.write("two/data/a/b", &root, cas).await.unwrap();
     a.ask(Operation::Delete, "one/a/b", &root, json!({})).await.unwrap();
     a.ask(Operation::Delete, "cubbyhole/x", &root, json!({})).await.unwrap();
+    // The snapshot is with the active node all the same.
+    c.running.node.read_on_standby();
     for node in [&a, &b, &c] {
         assert_eq!(ask(node, &root, &format!("{LOAD}/"), None).await.unwrap()["keys"], json!([id]));
         assert_eq!(ask(node, &root, "one/a/", Some(id)).await.unwrap()["keys"], json!(["b"]));
