@@ -68,6 +68,14 @@ struct Table {
     broken: Vec<String>,
 }
 
+fn is_as_declared(stored: &StoredDevice, declared: &StoredDevice) -> bool {
+    stored.declared
+        && stored.kind == declared.kind
+        && stored.options == declared.options
+        && stored.description == declared.description
+        && stored.local == declared.local
+}
+
 impl Default for Broker {
     fn default() -> Self {
         Self::new(Arc::new(SystemClock), Arc::new(SystemRng), String::new(), Rules::default())
@@ -129,14 +137,7 @@ impl Broker {
         }
         for device in declared {
             let old = stored.iter().find(|old| old.path == device.path);
-            let is_same = old.is_some_and(|old| {
-                old.declared
-                    && old.kind == device.kind
-                    && old.options == device.options
-                    && old.description == device.description
-                    && old.local == device.local
-            });
-            if is_same {
+            if old.is_some_and(|old| is_as_declared(old, device)) {
                 continue;
             }
             let new =
@@ -157,6 +158,19 @@ impl Broker {
             return Err(Error::NotActive);
         }
         self.open_stored(core)
+    }
+
+    /// As [`Self::follow`], on a node that does not lead, and so declares nothing itself.
+    ///
+    /// # Errors
+    /// [`Error::NotActive`] unless an active node has enabled all that this one's configuration declares.
+    pub fn follow_as_standby(&self, core: &mut Scope<'_>) -> Result<Devices, Error> {
+        let open = self.open_stored(core)?;
+        let is_open = |declared: &StoredDevice| {
+            let device = open.0.devices.get(&declared.path);
+            device.is_some_and(|(stored, _)| is_as_declared(stored, declared))
+        };
+        if self.rules.declared.iter().all(is_open) { Ok(open) } else { Err(Error::NotActive) }
     }
 
     /// Opens what was enabled and closes what was disabled since the last call. `core`: the root

@@ -8,7 +8,7 @@ use super::authorize::Verdict;
 use super::confirm::Confirmation;
 use super::once::{Begun, Step};
 use super::outside::{Acted, outrun};
-use super::{Asked, Attempt, Commit, Known, Pipeline, ROOT_CORE, Spent, past, revoke_spent, wrap};
+use super::{Asked, Attempt, Commit, Known, Pipeline, Spent, past, revoke_spent, wrap};
 use crate::audit::Side;
 use crate::namespace;
 use crate::request::{Error, Reply, Request};
@@ -30,7 +30,7 @@ impl Pipeline {
             Begun::Fresh(txn) => *txn,
             Begun::Before(before) => return Box::pin(self.again(request, known, before)).await,
         };
-        known.devices = self.audit.follow(&mut txn.scope(ROOT_CORE))?;
+        known.devices = self.audit_devices(&mut txn)?;
         let resolved = namespace::resolve(&mut txn, &request.namespace, &request.path)?;
         let namespace = resolved.namespace.clone();
         let placed = known.place_in(request, resolved);

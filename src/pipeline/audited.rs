@@ -6,6 +6,7 @@ use super::{Known, Pipeline, ROOT_CORE};
 use crate::audit::{Devices, Record, Side};
 use crate::request::{Error, Request};
 use crate::telemetry::trace::{self, Span};
+use crate::txn::Txn;
 
 impl Pipeline {
     pub(super) async fn record(
@@ -31,14 +32,19 @@ impl Pipeline {
         outcome
     }
 
-    async fn audit_devices(&self) -> Result<Devices, Error> {
-        let mut txn = self.begin().await?;
-        self.audit.follow(&mut txn.scope(ROOT_CORE))
+    /// Those that a request is told to.
+    pub(super) fn audit_devices(&self, txn: &mut Txn) -> Result<Devices, Error> {
+        let mut core = txn.scope(ROOT_CORE);
+        if self.reads_only {
+            self.audit.follow_as_standby(&mut core)
+        } else {
+            self.audit.follow(&mut core)
+        }
     }
 
     /// As in Vault, the answer to whoever enabled a device is its first record.
     pub(super) async fn follow_audit(&self, known: &mut Known) {
-        match self.audit_devices().await {
+        match self.begin().await.and_then(|mut txn| self.audit_devices(&mut txn)) {
             Ok(devices) => known.devices = devices,
             Err(error) => {
                 let error = error.case();

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use super::{Known, Pipeline, ROOT_CORE, Spent, past, wrap};
+use super::{Known, Pipeline, Spent, past, wrap};
 use crate::audit::PolicyResults;
 use crate::auth::cidr::is_within;
 use crate::auth::token::{self, TokenEntry, TokenStore};
@@ -147,7 +147,7 @@ impl Pipeline {
         known: &mut Known,
     ) -> Result<(), Error> {
         let mut txn = self.begin_again(known).await?;
-        known.devices = self.audit.follow(&mut txn.scope(ROOT_CORE))?;
+        known.devices = self.audit_devices(&mut txn)?;
         let resolved = match namespace::resolve(&mut txn, &request.namespace, &request.path) {
             Ok(resolved) => resolved,
             // Deleted since: its tokens are known no more either.

@@ -7,7 +7,7 @@ import threading
 import time
 
 from cluster import Cluster
-from harness import Case
+from harness import Case, wait_for
 
 SECONDS = 15
 
@@ -99,6 +99,27 @@ class StandbyReads(Case):
         # Else nothing was shown; how many there are is the machine's affair.
         self.assertGreater(len(seen.writes), 0)
         self.assertGreater(min(answered_here.values()), 0, answered_here)
+
+    def test_a_standby_encrypts_itself_and_tells_the_device_of_its_configuration(self):
+        declared = 'audit "file" "log" {\n  options { file_path = "audit.log" }\n}\n'
+        cluster = Cluster(
+            tempfile.mkdtemp(dir=self.folder), more_configuration=f"disable_standby_reads = false\n{declared}"
+        )
+        self.addCleanup(cluster.stop)
+        cluster.start()
+        active, standby = cluster.active(), cluster.standbys()[0]
+        self.expect(active.write("sys/mounts/t", {"type": "transit"}), 204)
+        self.expect(active.write("t/keys/k", {}), 200)
+        here = {"X-Vault-No-Request-Forwarding": "1"}
+
+        def encrypt():
+            answer = standby.send("POST", "t/encrypt/k", {"plaintext": "YQ=="}, headers=here)
+            return answer.json() if answer.status == 200 else None
+
+        answer = wait_for("the standby to answer itself", encrypt)
+        self.assertEqual(active.write("t/decrypt/k", answer["data"]).data()["plaintext"], "YQ==")
+        told = [(node.folder / "audit.log").read_text().count(answer["request_id"]) for node in (standby, active)]
+        self.assertEqual(told, [2, 0])
 
     def ask(self, node, method, body=None, headers=None):
         """`None` where the node is down."""
