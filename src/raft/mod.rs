@@ -302,26 +302,22 @@ impl RaftLog {
 
     /// Waits until this node has applied what was committed when it began to wait, as far as a
     /// leader has told it. A node that has just started gives one the time of an election to do so.
-    pub async fn caught_up(&self) {
+    ///
+    /// False where entries may be committed that it has not applied: it has heard of no commit since it
+    /// started, not even as one that has just been elected. The answer holds for what is read afterwards.
+    pub async fn caught_up(&self) -> bool {
         let told = self.raft.wait(Some(self.candidacy.guarded_for()));
         let told = told.metrics(|now| now.cluster_committed.is_some(), "hear what is committed");
         drop(told.await);
-        let committed = self.cluster_committed().unwrap_or_default();
+        let now = self.raft.metrics().borrow_watched().clone();
         let mut applied = self.applied();
+        let Some(committed) = now.cluster_committed else {
+            // Nobody else can have committed anything, and its own log holds no more.
+            let is_alone = now.membership_config.voter_ids().eq([self.id]);
+            return is_alone && now.last_log_index <= Some(*applied.borrow());
+        };
         // It ends with raft.
-        drop(applied.wait_for(|applied| *applied >= committed).await);
-    }
-
-    /// Whether others may have committed what this node has never heard of: it has just started,
-    /// and nobody has led since.
-    pub fn may_be_behind(&self) -> bool {
-        let votes = self.configuration().iter().filter(|member| member.voter).count();
-        votes > 1 && !self.is_leader() && self.cluster_committed().is_none()
-    }
-
-    /// The newest entry that a leader has said is committed, since this node has started.
-    fn cluster_committed(&self) -> Option<u64> {
-        self.raft.metrics().borrow_watched().cluster_committed.map(|id| id.index)
+        applied.wait_for(|applied| *applied >= committed.index).await.is_ok()
     }
 
     /// Set once, when raft has stopped for good: the process must end.

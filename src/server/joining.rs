@@ -14,6 +14,7 @@ use tokio::time::Instant;
 use super::admission::{admitted_mac, answer_mac, context};
 use super::control::Control;
 use super::removal::REMOVED;
+use super::unsealing::SealRecords;
 use crate::client::{Address, Client, Config, Request, Tls};
 use crate::crypto::{LockedKey, equal};
 use crate::request::Error;
@@ -273,12 +274,14 @@ impl Control {
     ///
     /// # Errors
     /// [`Error::Unavailable`] where there is none for long.
-    pub(super) async fn records_arrive(&self) -> Result<(SealConfiguration, KeyringRecord), Error> {
+    pub(super) async fn records_arrive(&self) -> Result<SealRecords, Error> {
         let node = self.consensus.replicated().ok_or(Error::NotActive)?;
         // Where it takes long, shares are good for what is there.
-        drop(tokio::time::timeout(CATCH_UP_TIME, node.raft().caught_up()).await);
+        let caught_up = tokio::time::timeout(CATCH_UP_TIME, node.raft().caught_up()).await;
         let arrived = self.until_arrived(|| self.seal_records()).await?;
-        arrived.ok_or_else(|| Error::Unavailable(NOT_ARRIVED.into()))
+        let (configuration, record) =
+            arrived.ok_or_else(|| Error::Unavailable(NOT_ARRIVED.into()))?;
+        Ok(SealRecords { configuration, record, may_be_old: caught_up != Ok(true) })
     }
 
     /// Looks again whenever something was applied. `None` where it takes long.

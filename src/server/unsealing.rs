@@ -27,6 +27,15 @@ pub(super) enum Way {
     ToShares,
 }
 
+/// What shares are checked by.
+pub(super) struct SealRecords {
+    pub(super) configuration: SealConfiguration,
+    pub(super) record: KeyringRecord,
+    /// Shares may have been replaced since. Found out before they were read: that the node has caught up by
+    /// the time at which shares do not fit says nothing of these.
+    pub(super) may_be_old: bool,
+}
+
 impl Control {
     pub(super) fn way(&self, configuration: &SealConfiguration) -> Way {
         match (configuration.kind().opens_itself(), self.seals.kind().is_some()) {
@@ -47,11 +56,11 @@ impl Control {
             return Err(Error::Unavailable(REMOVED.into()));
         }
         let share = parse_share(share)?;
-        let (configuration, record) = if self.belongs_to_cluster() {
+        let SealRecords { configuration, record, may_be_old } = if self.belongs_to_cluster() {
             // Shares may have been replaced while this node was away.
             self.records_arrive().await?
-        } else if let Some(records) = self.seal_records()? {
-            records
+        } else if let Some((configuration, record)) = self.seal_records()? {
+            SealRecords { configuration, record, may_be_old: false }
         } else {
             return self.join_with(share).await;
         };
@@ -74,7 +83,9 @@ impl Control {
             let mut quorum = self.shares.lock().unwrap_or_else(PoisonError::into_inner);
             let refused = |error: UnsealError| match error {
                 // Shares may have been replaced, and nobody has told this node so.
-                UnsealError::WrongShares | UnsealError::Combine(_) if self.may_be_behind() => {
+                UnsealError::WrongShares | UnsealError::WrongKey | UnsealError::Combine(_)
+                    if may_be_old =>
+                {
                     Error::Unavailable(MAY_BE_BEHIND.into())
                 }
                 error => Error::BadRequest(error.to_string()),
@@ -104,10 +115,6 @@ impl Control {
             self.keys().note_used(opened.generation);
         }
         Ok(())
-    }
-
-    fn may_be_behind(&self) -> bool {
-        self.consensus.replicated().is_some_and(|node| node.raft().may_be_behind())
     }
 
     /// Opens this node by the first seal that can.
@@ -218,8 +225,8 @@ pub(super) type Shares = std::sync::Mutex<Quorum>;
 pub(super) type RecoveryGuard = tokio::sync::Mutex<Option<(SealConfiguration, Arc<Guard>)>>;
 
 const MAY_BE_BEHIND: &str = "the shares do not open the root key that this node knows, but it has \
-                             heard of no leader since it started, and they may be newer: try again \
-                             in a few seconds, or unseal another node first";
+                             not caught up with a leader since it started, and they may be newer: try \
+                             again in a few seconds, or unseal another node first";
 
 const PAUSE: Duration = Duration::from_millis(500);
 const PAUSE_MAX: Duration = Duration::from_secs(30);

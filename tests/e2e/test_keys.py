@@ -7,6 +7,7 @@ import shutil
 import subprocess
 import tempfile
 import threading
+from concurrent.futures import ThreadPoolExecutor
 
 import harness
 from cluster import Cluster
@@ -105,6 +106,21 @@ class ThreeNodes(Keys):
         self.restart(killed)
         self.refused_soon(killed, old[:2], 4)
         killed.unseal().ready()
+
+    def test_new_shares_are_never_called_wrong_by_a_node_that_has_yet_to_apply_them(self):
+        three = self.three
+        last, off = three.active(), three.standbys()[0]
+        off.process.kill()
+        answer = self.rekey(last, three.shares[:2], secret_shares=4, secret_threshold=2)
+        # With no entry after it: that it is committed may be on no disk.
+        for node in three.running():
+            node.process.kill()
+        for node in three.nodes:
+            node.start()
+        three.set_keys(answer["keys"], three.root_token)
+        with ThreadPoolExecutor() as pool:
+            # Each gives shares again and again, through the election, and fails where they are refused.
+            list(pool.map(lambda node: node.unseal().ready(), three.nodes))
 
     def test_a_change_of_leader_in_the_middle_says_that_shares_must_be_given_again(self):
         three = self.three
@@ -375,8 +391,14 @@ class OpenByThemselves(Keys):
         self.reconfigured(one, static("a", KEY_A, '  disabled = "true"\n'))
         wait_for("the log to be read", lambda: node.seal_status()["migration"])
         wrong = [share[:-4] + "abcd" for share in one.shares]
-        self.expect(node.write("sys/unseal", {"key": wrong[0], "migrate": True}, token=""), 200)
-        self.expect(node.write("sys/unseal", {"key": wrong[1], "migrate": True}, token=""), 400)
+
+        def are_refused():
+            self.expect(node.write("sys/unseal", {"key": wrong[0], "migrate": True}, token=""), 200)
+            answer = node.write("sys/unseal", {"key": wrong[1], "migrate": True}, token="")
+            # Until it has applied the last entries of before the kill, it cannot tell.
+            return answer.status != 503 and self.expect(answer, 400)
+
+        wait_for("wrong shares to be refused", are_refused)
         for share in one.shares[1:]:
             body = {"key": share, "migrate": True}
             self.expect(node.write("sys/unseal", body, token=""), 200)

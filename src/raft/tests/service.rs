@@ -51,6 +51,39 @@ async fn a_node_does_not_leave_its_turn_to_one_that_lacks_entries() {
 }
 
 #[tokio::test]
+async fn a_node_that_has_heard_of_no_commit_has_not_caught_up() {
+    let node = alone(MemoryLogStore::default(), Arc::new(MemoryStateStore::default())).await;
+    node.initialize([7, 8, 9].map(|id| (id, NodeInfo::default())).into()).await.unwrap();
+    let is_known = |now: &openraft::RaftMetrics<TypeConfig>| now.last_log_index.is_some();
+    node.raft.wait(Some(DEADLINE)).metrics(is_known, "the members").await.unwrap();
+    assert!(!node.caught_up().await);
+    node.shutdown().await;
+}
+
+#[tokio::test]
+async fn a_node_alone_has_caught_up_once_it_has_applied_all_of_its_log() {
+    use openraft::storage::RaftLogStorage as _;
+    let mut log = MemoryLogStore::default();
+    let start = |log| alone(log, Arc::new(MemoryStateStore::default()));
+    writes_one(start(log.clone()).await).await;
+    let node = start(log.clone()).await;
+    assert!(node.caught_up().await);
+    node.shutdown().await;
+
+    // As after a kill: how far the log is committed is written down later than the entries.
+    let committed = log.read_committed().await.unwrap().unwrap();
+    log.save_committed(Some(LogId::new(committed.leader_id, committed.index - 1))).await.unwrap();
+    let node = start(log).await;
+    // On a busy machine it may be caretaker by now.
+    assert!(!node.caught_up().await || *node.applied().borrow() >= committed.index);
+    node.set_candidate(true);
+    leads(&node).await;
+    node.begin().await.unwrap();
+    assert!(node.caught_up().await);
+    node.shutdown().await;
+}
+
+#[tokio::test]
 async fn a_standby_that_reads_does_not_rest() {
     let node = leading(Arc::new(NoObserver)).await;
     let mut rested = Box::pin(node.statuses.entries.rested(Some(Instant::now() + DEADLINE)));
