@@ -45,6 +45,9 @@ impl Pipeline {
         let verdict = self.authorize(&mut txn, request, known, target).await?;
         self.measured.check(begun.elapsed());
         let Verdict { mut refusal, spent } = verdict;
+        if refusal.is_some() && self.is_overtaken(request, known)? {
+            return Ok(Attempt::Conflict(None));
+        }
         known.spends_last = spent == Spent::Last;
         if !known.audited {
             self.record(request, known, Side::Request(refusal.as_ref())).await?;

@@ -3,7 +3,7 @@
 
 use std::sync::Arc;
 
-use super::{Parts, Pipeline, log_error, past};
+use super::{Known, Parts, Pipeline, log_error, past};
 use crate::log::ReplicatedLog;
 use crate::namespace;
 use crate::request::{Error, Operation, Request};
@@ -43,6 +43,13 @@ impl Pipeline {
         let resolved = namespace::resolve(&mut txn, &request.namespace, &request.path)?;
         let target = self.router.resolve(&mut txn, &resolved.namespace, &resolved.path)?;
         Ok(target.and_then(|target| target.found).is_some_and(|found| found.computes))
+    }
+
+    /// Whether an earlier sending of the request has taken effect since this try began, and may have had the
+    /// token's last use. The active node lets one wait for the other; a standby applies it whenever it comes.
+    pub(super) fn is_overtaken(&self, request: &Request, known: &Known) -> Result<bool, Error> {
+        let Some(view) = known.view.as_ref().filter(|_| self.reads_only) else { return Ok(false) };
+        Ok(self.recall(request, view.as_ref())?.is_some())
     }
 
     /// Before anything is audited, or asked of the token.

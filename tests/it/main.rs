@@ -25,6 +25,7 @@ mod login;
 mod mount_table;
 mod namespaces;
 mod once;
+mod overtaken;
 mod paging;
 mod parity;
 mod routing;
