@@ -64,6 +64,11 @@ impl Share {
         }
         Ok(())
     }
+
+    /// Whether it has the form of a share at some threshold: that of one, or that of all others.
+    pub fn could_be_one(&self) -> bool {
+        self.check(1).is_ok() || self.check(2).is_ok()
+    }
 }
 
 /// The texts are those that clients know (measured on OpenBao 2.7.2), but for the last, which is

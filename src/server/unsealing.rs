@@ -81,11 +81,16 @@ impl Control {
         };
         let opened = {
             let mut quorum = self.shares.lock().unwrap_or_else(PoisonError::into_inner);
+            let could_be_one = share.could_be_one();
             let refused = |error: UnsealError| match error {
                 // Shares may have been replaced, and nobody has told this node so.
                 UnsealError::WrongShares | UnsealError::WrongKey | UnsealError::Combine(_)
                     if may_be_old =>
                 {
+                    Error::Unavailable(MAY_BE_BEHIND.into())
+                }
+                // So may the threshold, on which their length depends.
+                UnsealError::Share(_) if may_be_old && could_be_one => {
                     Error::Unavailable(MAY_BE_BEHIND.into())
                 }
                 error => Error::BadRequest(error.to_string()),

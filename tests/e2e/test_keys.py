@@ -122,6 +122,26 @@ class ThreeNodes(Keys):
             # Each gives shares again and again, through the election, and fails where they are refused.
             list(pool.map(lambda node: node.unseal().ready(), three.nodes))
 
+    def test_a_node_that_missed_a_rekey_to_one_share_does_not_refuse_it_for_its_length(self):
+        three = self.three
+        last, off = three.active(), three.standbys()[0]
+        off.process.kill()
+        answer = self.rekey(last, three.shares[:2], secret_shares=1, secret_threshold=1)
+        others = three.running()
+        for node in others:
+            node.process.kill()
+        three.set_keys(answer["keys"], three.root_token)
+        off.start()
+        wait_for("its listener", off.seal_status)
+        told = self.expect(off.write("sys/unseal", {"key": answer["keys"][0]}, token=""), 503)
+        self.assertIn("try again", str(told))
+        self.expect(off.write("sys/unseal", {"key": "00" * 16}, token=""), 400)
+        for node in others:
+            node.start()
+        for node in [*others, off]:
+            node.unseal()
+        off.ready()
+
     def test_a_change_of_leader_in_the_middle_says_that_shares_must_be_given_again(self):
         three = self.three
         begun = self.expect(
