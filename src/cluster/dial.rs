@@ -12,7 +12,7 @@ use futures_util::FutureExt as _;
 use hyper_util::rt::TokioIo;
 use rustls::ClientConnection;
 use rustls::pki_types::ServerName;
-use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
+use tokio::io::{AsyncRead, AsyncWrite, BufReader, ReadBuf};
 use tokio::net::TcpStream;
 use tokio::sync::watch;
 use tokio_rustls::TlsConnector;
@@ -101,7 +101,7 @@ impl Dialler {
         let connector = Connector { maker, node, address, purpose: Purpose::Presence };
         let connected = tokio::time::timeout(self.maker.connect_timeout, connector.connect()).await;
         let (tcp, tls) = connected.map_err(|_| io::ErrorKind::TimedOut)??.stream.into_inner();
-        Ok((tcp.into_std()?, tls))
+        Ok((tcp.into_inner().into_std()?, tls))
     }
 
     pub(super) fn removed(&self) -> watch::Receiver<bool> {
@@ -213,8 +213,12 @@ impl Connector {
         let address = maker.addresses.next(self.node).unwrap_or_else(|| self.address.clone());
         let tcp = TcpStream::connect(&address).await?;
         tcp.set_nodelay(true)?;
+        // That of presence is taken apart, which would lose what was read ahead. A buffer that is no
+        // longer than a read is passed by, and tokio takes no empty one.
+        let ahead = if self.purpose == Purpose::Presence { 1 } else { READ_AHEAD_BYTES };
+        let socket = Socket::with_capacity(ahead, tcp);
         let name = ServerName::try_from("node").map_err(io::Error::other)?;
-        let mut stream = TlsConnector::from(config).connect(name, tcp).await?;
+        let mut stream = TlsConnector::from(config).connect(name, socket).await?;
         self.check(&stream)?;
         stream.get_mut().1.set_buffer_limit(Some(FRAME_BYTES as usize));
         maker.addresses.know(self.node, &address);
@@ -241,7 +245,7 @@ impl Connector {
     }
 
     /// Whether the node that answered is the one that was meant.
-    fn check(&self, stream: &TlsStream<TcpStream>) -> io::Result<()> {
+    fn check(&self, stream: &TlsStream<Socket>) -> io::Result<()> {
         let certificates = stream.get_ref().1.peer_certificates().unwrap_or_default();
         let certificate = certificates.first().ok_or_else(|| io::Error::other("no certificate"))?;
         let name = self.maker.trust.name(certificate).map_err(io::Error::other)?;
@@ -296,9 +300,12 @@ impl Service<Uri> for TokenConnector {
     }
 }
 
+/// What is below TLS. `rustls` asks for 4 to 18 KiB at a time: unbuffered, each would be a system call.
+pub(super) type Socket = BufReader<TcpStream>;
+
 /// A connection that ends when it must.
 pub(super) struct NodeStream {
-    stream: TlsStream<TcpStream>,
+    stream: TlsStream<Socket>,
     closed: Pin<Box<dyn Future<Output = ()> + Send>>,
 }
 
@@ -370,6 +377,9 @@ const WINDOW_BYTES: u32 = 4 * 1024 * 1024;
 
 /// Each frame of HTTP/2 is a system call, and wakes the other node: a group of entries is to fit into one.
 pub(super) const FRAME_BYTES: u32 = 256 * 1024;
+
+/// Of a [`Socket`].
+pub(super) const READ_AHEAD_BYTES: usize = 64 * 1024;
 
 /// A node whose host has gone is noticed after both.
 pub(super) const KEEP_ALIVE: Duration = Duration::from_secs(1);

@@ -18,7 +18,9 @@ use tokio::sync::{Semaphore, broadcast, watch};
 use tokio_rustls::TlsAcceptor;
 use tokio_rustls::server::TlsStream;
 
-use super::dial::{FRAME_BYTES, KEEP_ALIVE, KEEP_ALIVE_TIMEOUT, exporter};
+use super::dial::{
+    FRAME_BYTES, KEEP_ALIVE, KEEP_ALIVE_TIMEOUT, READ_AHEAD_BYTES, Socket, exporter,
+};
 use super::hello::{self, Ends, Hello, Purpose, Refusal, Role, UnsealedProof};
 use super::identity::Identity;
 use super::presence::BEAT;
@@ -177,7 +179,8 @@ impl Server {
         // A node without a cluster has nothing to say.
         let Some(config) = config else { return Ok(None) };
         let handshake = async {
-            let mut stream = TlsAcceptor::from(config).accept(tcp).await?;
+            let socket = Socket::with_capacity(READ_AHEAD_BYTES, tcp);
+            let mut stream = TlsAcceptor::from(config).accept(socket).await?;
             stream.get_mut().1.set_buffer_limit(Some(FRAME_BYTES as usize));
             let said = hello::hear(&mut stream).await?;
             self.judge(stream, said, from).await
@@ -187,7 +190,7 @@ impl Server {
 
     async fn judge(
         &self,
-        mut stream: TlsStream<TcpStream>,
+        mut stream: TlsStream<Socket>,
         said: Hello,
         from: SocketAddr,
     ) -> io::Result<Option<Greeted>> {
@@ -209,7 +212,7 @@ impl Server {
     #[expect(clippy::type_complexity, reason = "who it is, its place, and this node's own proof")]
     fn verdict(
         &self,
-        stream: &TlsStream<TcpStream>,
+        stream: &TlsStream<Socket>,
         said: &Hello,
     ) -> Result<(Option<u64>, Entered, Option<[u8; 32]>), Refusal> {
         let connection = stream.get_ref().1;
@@ -246,7 +249,7 @@ impl Server {
 
 /// A connection that may be used.
 struct Greeted {
-    stream: TlsStream<TcpStream>,
+    stream: TlsStream<Socket>,
     purpose: Purpose,
     peer: Option<u64>,
     entered: Entered,
@@ -280,7 +283,7 @@ impl Greeted {
     /// A socket is watched by the runtime that made it, which would have to wake the other for each read.
     fn move_to(&mut self, runtime: &Handle) -> io::Result<()> {
         let _there = runtime.enter();
-        let (socket, _) = self.stream.get_mut();
+        let socket = self.stream.get_mut().0.get_mut();
         *socket = TcpStream::from_std(socket.as_fd().try_clone_to_owned()?.into())?;
         Ok(())
     }
