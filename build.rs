@@ -14,7 +14,8 @@ fn main() -> Result<(), Box<dyn std::error::Error>> {
     }
     protos.sort();
     let descriptors = protox::compile(&protos, ["proto"])?;
-    tonic_prost_build::configure().bytes(".").skip_debug(WITH_SECRETS).compile_fds(descriptors)?;
+    let builder = tonic_prost_build::configure().codec_path("crate::proto::Codec");
+    builder.bytes(".").skip_debug(WITH_SECRETS).compile_fds(descriptors)?;
 
     // Of `Vec`s, unlike the others, because these are zeroed when dropped.
     let descriptors = protox::compile([PathBuf::from(WITH_KEYS)], ["proto"])?;

@@ -14,6 +14,10 @@
     reason = "generated"
 )]
 
+mod codec;
+
+pub use codec::Codec;
+
 /// What nodes say to each other.
 pub mod cluster {
     tonic::include_proto!("strongroom.cluster");
