@@ -11,7 +11,7 @@ use super::kind::Kind;
 use super::material::failed;
 use crate::request::Error;
 
-/// A key for one message.
+/// A key that is ready for use. It is wiped when it is dropped.
 pub(super) enum Aead {
     /// With nonces of 12 bytes.
     Short(LessSafeKey),

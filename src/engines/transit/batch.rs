@@ -88,6 +88,11 @@ impl Item<'_> {
         }
         Ok(Extra { context, associated, convergent: key.convergent })
     }
+
+    /// What it costs with a symmetric key, in bytes of text.
+    fn weight(&self) -> usize {
+        ITEM_BYTES + self.0.values().filter_map(Value::as_str).map(str::len).sum::<usize>()
+    }
 }
 
 /// The items of a request, and whether they were given as a batch.
@@ -156,12 +161,14 @@ impl<'r> Items<'r> {
                 "batch_input has more than {RSA_ITEMS_MAX} items, which is the most for RSA keys"
             )));
         }
-        let at_once = if kind.is_asymmetric() { 1 } else { ITEMS_AT_ONCE };
         let (mut results, mut failed) = (Vec::with_capacity(self.items.len()), 0_usize);
-        for (at, item) in self.items.iter().enumerate() {
-            if at > 0 && at % at_once == 0 {
+        let mut turn_bytes = 0;
+        for item in &self.items {
+            if turn_bytes >= TURN_BYTES {
+                turn_bytes = 0;
                 tokio::task::yield_now().await;
             }
+            turn_bytes += if kind.is_asymmetric() { TURN_BYTES } else { item.weight() };
             let mut result = match run(item) {
                 Ok(result) => result,
                 Err(error) if error.is_callers() => {
@@ -235,8 +242,12 @@ const ITEMS_MAX: usize = 50_000;
 /// With a private key of 4096 bits, each takes some milliseconds.
 const RSA_ITEMS_MAX: usize = 1000;
 
-/// Of a symmetric key: some tens of microseconds.
-const ITEMS_AT_ONCE: usize = 16;
+/// So much is worked through before others get their turn: some hundreds of microseconds. In shorter turns
+/// batches push each other out of the processor's caches.
+const TURN_BYTES: usize = 256 * 1024;
+
+/// An empty item costs about as much as so many bytes more.
+const ITEM_BYTES: usize = 1024;
 
 const CONTEXT: &str = "missing 'context' for key derivation; the key was created using a derived \
                        key, which means additional, per-request information must be included in \

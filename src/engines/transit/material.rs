@@ -55,13 +55,21 @@ pub(super) struct Version {
 }
 
 pub(super) enum Material {
-    Aead(Kind, Secret<Vec<u8>>),
+    Aead(Box<Symmetric>),
     Ecdsa(Box<Ecdsa>),
     /// The seed; the pair is made for each signature, because it may be derived.
     Ed25519(Secret<Vec<u8>>),
     Hmac(Secret<Vec<u8>>),
     Public(Box<PublicHalf>),
     Rsa(Box<Rsa>),
+}
+
+/// A key that encrypts and decrypts.
+pub(super) struct Symmetric {
+    kind: Kind,
+    secret: Secret<Vec<u8>>,
+    /// Of `secret` itself: to set one up costs a third of what it does to encrypt 1 KiB.
+    cipher: Aead,
 }
 
 /// One key twice: a pair signs in one form only.
@@ -217,7 +225,8 @@ impl TryFrom<StoredVersion> for Version {
                 if secret.expose().len() != kind.secret_bytes() {
                     return Err(bad());
                 }
-                Material::Aead(kind, secret)
+                let cipher = Aead::new(kind, secret.expose()).map_err(|_| bad())?;
+                Material::Aead(Box::new(Symmetric { kind, secret, cipher }))
             }
             Kind::Hmac => {
                 if !(HMAC_BYTES_MIN..=HMAC_BYTES_MAX).contains(&secret.expose().len()) {
@@ -251,6 +260,21 @@ impl TryFrom<StoredVersion> for Version {
             created: stored.created,
             certificate_chain: stored.certificate_chain,
         })
+    }
+}
+
+impl Symmetric {
+    /// Runs `work` with the key itself, or what is derived of it for a context, and with its cipher.
+    fn with_key<T>(
+        &self,
+        extra: &Extra,
+        work: impl FnOnce(&[u8], &Aead) -> Result<T, Error>,
+    ) -> Result<T, Error> {
+        let Some(context) = &extra.context else {
+            return work(self.secret.expose(), &self.cipher);
+        };
+        let key = derived(&self.secret, context);
+        work(key.expose(), &Aead::new(self.kind, key.expose())?)
     }
 }
 
@@ -289,16 +313,15 @@ impl Version {
         rng: &dyn Rng,
     ) -> Result<Vec<u8>, Error> {
         match &self.material {
-            Material::Aead(kind, secret) => {
-                let key = self.key(secret, extra);
-                let mut nonce = vec![0; kind.nonce_bytes()];
+            Material::Aead(symmetric) => symmetric.with_key(extra, |key, cipher| {
+                let mut nonce = vec![0; symmetric.kind.nonce_bytes()];
                 if extra.convergent {
-                    convergent_nonce(key.expose(), plaintext, extra, &mut nonce);
+                    convergent_nonce(key, plaintext, extra, &mut nonce);
                 } else {
                     rng.fill(&mut nonce);
                 }
-                Aead::new(*kind, key.expose())?.seal(&nonce, &extra.associated, plaintext)
-            }
+                cipher.seal(&nonce, &extra.associated, plaintext)
+            }),
             Material::Rsa(rsa) => public::encrypt(&rsa.encrypting, plaintext),
             Material::Public(half) => {
                 let key = half.encrypting().ok_or_else(|| cannot("encryption"))?;
@@ -313,13 +336,15 @@ impl Version {
     /// data, or is damaged.
     pub(super) fn decrypt(&self, sealed: &[u8], extra: &Extra) -> Result<Secret<Vec<u8>>, Error> {
         match &self.material {
-            Material::Aead(kind, secret) => {
-                let Some((nonce, body)) = sealed.split_at_checked(kind.nonce_bytes()) else {
+            Material::Aead(symmetric) => {
+                let Some((nonce, body)) = sealed.split_at_checked(symmetric.kind.nonce_bytes())
+                else {
                     return Err(Error::bad_request("invalid ciphertext length"));
                 };
-                let key = self.key(secret, extra);
-                let opened = Aead::new(*kind, key.expose())?.open(nonce, &extra.associated, body);
-                opened.map(Secret::new).ok_or_else(|| Error::bad_request(NOT_AUTHENTIC))
+                symmetric.with_key(extra, |_, cipher| {
+                    let opened = cipher.open(nonce, &extra.associated, body);
+                    opened.map(Secret::new).ok_or_else(|| Error::bad_request(NOT_AUTHENTIC))
+                })
             }
             Material::Rsa(rsa) => {
                 let mut opened = vec![0; rsa.decrypting.min_output_size()];
@@ -333,14 +358,6 @@ impl Version {
             }
             Material::Public(half) if half.kind.is_rsa() => Err(no_private_half("decryption")),
             _ => Err(cannot("decryption")),
-        }
-    }
-
-    /// The key itself, or what is derived of it for a context.
-    fn key(&self, secret: &Secret<Vec<u8>>, extra: &Extra) -> Secret<Vec<u8>> {
-        match &extra.context {
-            Some(context) => derived(secret, context),
-            None => Secret::new(secret.expose().clone()),
         }
     }
 
@@ -370,9 +387,8 @@ impl Version {
     /// Where it cannot be written.
     pub(super) fn private_key(&self) -> Result<String, Error> {
         match &self.material {
-            Material::Aead(_, secret) | Material::Hmac(secret) => {
-                Ok(BASE64.encode(secret.expose()))
-            }
+            Material::Aead(symmetric) => Ok(BASE64.encode(symmetric.secret.expose())),
+            Material::Hmac(secret) => Ok(BASE64.encode(secret.expose())),
             Material::Ed25519(seed) => {
                 // As Go's: the seed, then the public key.
                 let mut whole = seed.expose().clone();

@@ -313,14 +313,21 @@ fn only_keys_of_the_type_can_be_imported() {
 /// Others' requests get their turn between the items of a batch.
 #[tokio::test]
 async fn a_batch_does_not_hold_its_thread() {
-    for (kind, turns) in [(Kind::Aes256, 100 / 16), (Kind::EcdsaP256, 99), (Kind::Rsa2048, 99)] {
-        let batch = serde_json::Value::from(vec![serde_json::json!({}); 100]);
+    for (kind, count, bytes, turns) in [
+        (Kind::Aes256, 100, 1400, 0),
+        (Kind::Aes256, 1000, 0, 3),
+        (Kind::Aes256, 4, 256 << 10, 3),
+        (Kind::EcdsaP256, 100, 0, 99),
+        (Kind::Rsa2048, 100, 0, 99),
+    ] {
+        let item = serde_json::json!({ "plaintext": "A".repeat(bytes) });
+        let batch = serde_json::Value::from(vec![item; count]);
         let items = Items::new(Item::default(), Some(&batch), None).unwrap();
         let mut run = Box::pin(items.each(kind, |_| Ok(serde_json::Map::new())));
         let mut pending = 0;
         while futures_util::poll!(&mut run).is_pending() {
             pending += 1;
         }
-        assert_eq!(pending, turns, "{kind:?}");
+        assert_eq!(pending, turns, "{kind:?}, {count} of {bytes} bytes");
     }
 }
