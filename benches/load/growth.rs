@@ -33,15 +33,18 @@ pub(crate) async fn measure(targets: &mut Vec<Target>, growth: &Growth, options:
     for size in &growth.sizes {
         targets.retain(|target| target.name() != "bao" || *size <= options.bao_max);
         println!("\n## {size} {}\n", growth.of);
-        let begin = std::time::Instant::now();
         for target in targets.iter().filter(|target| there == 0 || target.name() != SMALL) {
             if let Target::Vault(cluster, _) = target {
-                fill(cluster, there, *size, one).await;
+                let taken = fill(cluster, there, *size, one).await;
+                // Not once all are filled: the first would have rested for as long as the others take.
+                target.print_memory();
+                let rest = REST.min(taken);
+                tokio::time::sleep(rest).await;
+                println!("{}, after a rest of {rest:.0?}:", cluster.name);
+                target.print_memory();
             }
         }
         there = *size;
-        tokio::time::sleep(REST.min(begin.elapsed())).await;
-        targets.iter().for_each(Target::print_memory);
         println!();
         table::head(targets);
         for load in &loads {
@@ -82,11 +85,19 @@ pub(crate) async fn restart(targets: &mut [Target]) {
     }
 }
 
-async fn fill(cluster: &Cluster, from: usize, to: usize, one: fn(usize) -> (String, Value)) {
+/// Tells how long it took.
+async fn fill(
+    cluster: &Cluster,
+    from: usize,
+    to: usize,
+    one: fn(usize) -> (String, Value),
+) -> Duration {
     let begin = std::time::Instant::now();
     cluster.fill(from, to, one).await;
-    let rate = (to - from) as f64 / begin.elapsed().as_secs_f64();
+    let taken = begin.elapsed();
+    let rate = (to - from) as f64 / taken.as_secs_f64();
     println!("{}: {} more, {rate:.0} a second", cluster.name, to - from);
+    taken
 }
 
 fn secret(number: usize) -> (String, Value) {

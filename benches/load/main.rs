@@ -12,7 +12,8 @@
 //!   has its answer.
 //! * `tls=1`: TLS 1.3. `audit=1`: into a file. `http2=1`: one connection for all clients of a node.
 //! * `peers=etcd,nginx`: three of etcd beside writes (`put`, without TLS), an nginx beside reads
-//!   (one file of that size, over TLS); both of Debian's packages.
+//!   (one file of that size, over TLS); both of Debian's packages. `peers=proxy`: beside loads through a
+//!   standby, an nginx that passes the same requests to the active node.
 //! * `standby_reads=1`: another cluster of ours, whose standbys answer reads themselves.
 //! * `goals=1`: the loads of `goals.rs`, and which of its goals are met; with `peers=etcd,nginx` all of them.
 //! * `growth=secrets:1000,10000,100000`: the same at each of these sizes; also `leases`, `mounts`,
@@ -71,7 +72,7 @@ async fn main() {
         targets.push(Target::Vault(cluster, prepared));
     }
     for peer in &options.peers {
-        targets.push(peers::start(peer, folder.path()).await);
+        targets.push(peers::start(peer, folder.path(), &targets[0]).await);
     }
     targets.iter().for_each(Target::print_memory);
     println!();

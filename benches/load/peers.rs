@@ -1,4 +1,5 @@
-//! What the goals are measured against beside OpenBao: etcd for writes, nginx for reads.
+//! What the goals are measured against beside OpenBao: etcd for writes, nginx for reads, and
+//! nginx in a standby's place for what it costs to pass a request on.
 
 use std::fs;
 use std::path::Path;
@@ -9,14 +10,20 @@ use hyper::http::uri::PathAndQuery;
 use tonic::transport::Channel;
 use tonic_prost::ProstCodec;
 
-use crate::nodes::{Address, Certificate, Sender, free_port, processor_ticks, wait};
+use crate::nodes::{Address, Certificate, Cluster, Node, Sender, free_port, processor_ticks, wait};
 use crate::target::{Asker, Target};
+use crate::work::Prepared;
 
-pub(crate) async fn start(name: &str, folder: &Path) -> Target {
-    match name {
-        "etcd" => Target::Etcd(Etcd::start(&folder.join("etcd")).await),
-        "nginx" => Target::Nginx(Nginx::start(&folder.join("nginx")).await),
-        other => panic!("no peer `{other}`"),
+/// `own`: the cluster that is measured.
+pub(crate) async fn start(name: &str, folder: &Path, own: &Target) -> Target {
+    let folder = folder.join(name);
+    match (name, own) {
+        ("etcd", _) => Target::Etcd(Etcd::start(&folder).await),
+        ("nginx", _) => Target::Nginx(Nginx::with_a_file(&folder).await),
+        ("proxy", Target::Vault(cluster, prepared)) => {
+            Target::Proxy(Proxy::start(&folder, cluster).await, Prepared::clone(prepared))
+        }
+        (other, _) => panic!("no peer `{other}`"),
     }
 }
 
@@ -108,22 +115,33 @@ pub(crate) struct Nginx {
 }
 
 impl Nginx {
-    async fn start(folder: &Path) -> Self {
+    async fn with_a_file(folder: &Path) -> Self {
         let tls = Certificate::new(folder);
-        let address = Address { port: free_port(), tls: Some(tls.clone()) };
         fs::create_dir_all(folder.join("v1")).unwrap();
         fs::write(folder.join("v1/secret"), "p".repeat(1024)).unwrap();
+        let address = Address { port: free_port(), tls: Some(tls) };
+        Self::start(folder, address, "", &format!("root {};", folder.display())).await
+    }
+
+    /// `http` and `server`: directives for these blocks.
+    async fn start(folder: &Path, address: Address, http: &str, server: &str) -> Self {
+        let listen = match &address.tls {
+            None => format!("listen 127.0.0.1:{};", address.port),
+            Some(tls) => format!(
+                "listen 127.0.0.1:{} ssl; ssl_protocols TLSv1.3;\n\
+                 ssl_certificate {}; ssl_certificate_key {};",
+                address.port,
+                tls.certificate.display(),
+                tls.key.display(),
+            ),
+        };
         let configuration = format!(
-            "daemon off;\nmaster_process off;\npid pid;\nerror_log stderr;\n\
+            "daemon off; master_process off; pid pid; error_log stderr;\n\
              events {{ worker_connections 1024; }}\n\
-             http {{\n access_log off;\n keepalive_requests 100000000;\n server {{\n  \
-             listen 127.0.0.1:{} ssl;\n  root {};\n  ssl_certificate {};\n  \
-             ssl_certificate_key {};\n  ssl_protocols TLSv1.3;\n }}\n}}\n",
-            address.port,
-            folder.display(),
-            tls.certificate.display(),
-            tls.key.display(),
+             http {{\naccess_log off; keepalive_requests 100000000;\n{http}\n\
+             server {{\n{listen}\n{server}\n}}\n}}\n"
         );
+        fs::create_dir_all(folder).unwrap();
         fs::write(folder.join("nginx.conf"), configuration).unwrap();
         let mut command = Command::new("/usr/sbin/nginx");
         command.arg("-p").arg(folder).args(["-c", "nginx.conf"]);
@@ -141,6 +159,44 @@ impl Nginx {
 
     pub(crate) fn processor_ticks(&self) -> u64 {
         processor_ticks(self.process.0.id())
+    }
+}
+
+/// An nginx that passes requests to the active node as they are, over connections that it keeps, with
+/// TLS where the node's listener has it. A standby always has TLS to the active node.
+pub(crate) struct Proxy {
+    nginx: Nginx,
+    /// Their processes.
+    nodes: Vec<u32>,
+}
+
+impl Proxy {
+    async fn start(folder: &Path, cluster: &Cluster) -> Self {
+        let active = &cluster.nodes[0].address;
+        let scheme = if active.tls.is_some() { "https" } else { "http" };
+        let upstream = format!(
+            "upstream active {{ server 127.0.0.1:{}; keepalive 256; keepalive_requests 100000000; }}",
+            active.port
+        );
+        // Whole bodies fit into memory, and are read at once.
+        let location = format!(
+            "client_body_buffer_size 256k;\n\
+             location / {{ proxy_pass {scheme}://active; proxy_http_version 1.1;\n\
+             proxy_set_header Connection \"\"; proxy_buffering off; proxy_buffer_size 256k;\n\
+             proxy_buffers 4 256k; proxy_ssl_protocols TLSv1.3; }}"
+        );
+        let address = Address { port: free_port(), tls: active.tls.clone() };
+        let nginx = Nginx::start(folder, address, &upstream, &location).await;
+        Self { nginx, nodes: cluster.nodes.iter().map(Node::id).collect() }
+    }
+
+    pub(crate) fn address(&self) -> &Address {
+        &self.nginx.address
+    }
+
+    /// With the nodes'.
+    pub(crate) fn processor_ticks(&self) -> u64 {
+        self.nginx.processor_ticks() + self.nodes.iter().copied().map(processor_ticks).sum::<u64>()
     }
 }
 

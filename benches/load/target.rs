@@ -6,14 +6,14 @@ use hyper::Request;
 
 use crate::nodes::{Address, Cluster, Sender};
 use crate::options::{Load, Options, Through};
-use crate::peers::{Etcd, Nginx, Put};
+use crate::peers::{Etcd, Nginx, Proxy, Put};
 use crate::work::Prepared;
 
-#[expect(clippy::large_enum_variant, reason = "there are a handful")]
 pub(crate) enum Target {
     Vault(Cluster, Prepared),
     Etcd(Etcd),
     Nginx(Nginx),
+    Proxy(Proxy, Prepared),
 }
 
 /// One client, with what it asks for.
@@ -38,6 +38,7 @@ impl Target {
             Self::Vault(cluster, _) => cluster.name,
             Self::Etcd(_) => "etcd",
             Self::Nginx(_) => "nginx",
+            Self::Proxy(..) => "proxy",
         }
     }
 
@@ -76,7 +77,14 @@ impl Target {
                     askers.push(nginx.client().await);
                 }
             }
-            Self::Etcd(_) | Self::Nginx(_) => {}
+            Self::Proxy(proxy, prepared) if load.through == Through::Standby => {
+                for client in 0..load.clients {
+                    let address = proxy.address().clone();
+                    let sender = Sender::http1(&address).await.unwrap();
+                    askers.push(asker(sender, address, prepared.clone(), load, client));
+                }
+            }
+            Self::Etcd(_) | Self::Nginx(_) | Self::Proxy(..) => {}
         }
         askers
     }
@@ -89,6 +97,7 @@ impl Target {
             }
             Self::Etcd(etcd) => etcd.processor_ticks(),
             Self::Nginx(nginx) => nginx.processor_ticks(),
+            Self::Proxy(proxy, _) => proxy.processor_ticks(),
         }
     }
 
