@@ -3,7 +3,6 @@
 use std::collections::BTreeMap;
 use std::io;
 use std::pin::Pin;
-use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex, PoisonError};
 use std::task::{Context, Poll};
 use std::time::Duration;
@@ -21,6 +20,7 @@ use tonic::codegen::Service;
 use tonic::codegen::http::Uri;
 use tonic::transport::{Channel, Endpoint};
 
+use super::exchange::Way;
 use super::hello::{self, Ends, Purpose, Refusal, UnsealedProof};
 use super::identity::Identity;
 use super::moved::Addresses;
@@ -32,8 +32,6 @@ use crate::raft::{Lane, NodeInfo, Peers};
 pub(super) struct Dialler {
     maker: Arc<Maker>,
     channels: Mutex<Channels>,
-    /// Which of a node's connections for forwarding is next.
-    turn: AtomicUsize,
 }
 
 /// By node, lane and, where there are several, number.
@@ -73,7 +71,7 @@ impl Dialler {
             removed: watch::Sender::new(false),
             addresses: Addresses::default(),
         };
-        Self { maker: Arc::new(maker), channels: Mutex::default(), turn: AtomicUsize::new(0) }
+        Self { maker: Arc::new(maker), channels: Mutex::default() }
     }
 
     /// Whether that node refuses this one as removed, on a connection made for the question.
@@ -127,10 +125,8 @@ impl Dialler {
         self.channels.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// One of several connections: one alone would be one task, on one core.
-    pub(super) fn forward_channel(&self, node: u64, info: &NodeInfo) -> Channel {
-        let turn = self.turn.fetch_add(1, Ordering::Relaxed) % FORWARD_CONNECTIONS;
-        self.numbered(node, info, Lane::Forward, turn)
+    pub(super) fn forward_channel(&self, way: Way, info: &NodeInfo) -> Channel {
+        self.numbered(way.node, info, Lane::Forward, way.connection)
     }
 
     fn numbered(&self, node: u64, info: &NodeInfo, lane: Lane, number: usize) -> Channel {
@@ -371,7 +367,6 @@ pub(super) fn exporter<Data>(connection: &rustls::ConnectionCommon<Data>) -> io:
 
 const EXPORTER: &[u8] = b"EXPORTER-strongroom-unsealed";
 const TOKEN_CONNECT: Duration = Duration::from_secs(5);
-const FORWARD_CONNECTIONS: usize = 2;
 
 const WINDOW_BYTES: u32 = 4 * 1024 * 1024;
 

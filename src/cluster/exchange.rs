@@ -1,11 +1,13 @@
 //! Many forwarded requests in one call that stays open. A call for each costs more than most requests
-//! do; here those that are ready together also share a record of TLS and a system call.
+//! do; here those that are ready together also share a record of TLS and a system call. Long ones have
+//! connections and exchanges of their own, so that no short one waits behind them.
 //!
 //! **Invariant:** an exchange is a short cut and nothing else. What cannot take it at once gets a call of
 //! its own, which also finds out why a node cannot be reached.
 
 use std::collections::BTreeMap;
 use std::panic::AssertUnwindSafe;
+use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use futures_util::stream::{self, BoxStream};
@@ -21,9 +23,27 @@ use crate::proto::forward::forward_client::ForwardClient;
 use crate::proto::forward::{Answer, Operation, Request, TaggedAnswer, TaggedRequest};
 use crate::raft::MESSAGE_BYTES_MAX;
 
-/// The sending ends, one for each node.
+/// The sending ends.
 #[derive(Default)]
-pub(super) struct Exchanges(Mutex<BTreeMap<u64, Exchange>>);
+pub(super) struct Exchanges {
+    all: Mutex<BTreeMap<Way, Exchange>>,
+    /// Which of the connections for long requests is next.
+    turn: AtomicUsize,
+}
+
+/// One of the connections on which requests are forwarded to a node.
+#[derive(Clone, Copy, Debug, Eq, Ord, PartialEq, PartialOrd)]
+pub(super) struct Way {
+    pub(super) node: u64,
+    pub(super) connection: usize,
+}
+
+impl Way {
+    /// For short requests.
+    pub(super) fn short(node: u64) -> Self {
+        Self { node, connection: 0 }
+    }
+}
 
 struct Exchange {
     call: Arc<Mutex<Call>>,
@@ -46,21 +66,32 @@ pub(super) struct Sent {
 }
 
 impl Exchanges {
+    /// That this request is to take, in an exchange or in a call of its own.
+    pub(super) fn way(&self, node: u64, request: &Request) -> Way {
+        if is_short(request) { Way::short(node) } else { self.long_way(node) }
+    }
+
+    /// For a request that is long, or whose answer is.
+    pub(super) fn long_way(&self, node: u64) -> Way {
+        Way { node, connection: 1 + self.turn.fetch_add(1, Ordering::Relaxed) % LONG_WAYS }
+    }
+
     /// For later requests, where none is open or being opened.
-    pub(super) fn open(&self, node: u64, client: ForwardClient<Channel>) {
-        let mut all = lock(&self.0);
-        if all.get(&node).is_none_or(|exchange| exchange.task.is_finished()) {
+    pub(super) fn open(&self, way: Way, client: ForwardClient<Channel>) {
+        let mut all = lock(&self.all);
+        if all.get(&way).is_none_or(|exchange| exchange.task.is_finished()) {
             let call = Arc::default();
             let task = Handle::current().spawn(Running(Arc::clone(&call)).run(client));
-            all.insert(node, Exchange { call, task });
+            all.insert(way, Exchange { call, task });
         }
     }
 
     /// # Errors
-    /// The request, not sent: no exchange is open, it is full, or others would wait behind this one.
-    pub(super) fn send(&self, node: u64, request: Request) -> Result<Sent, Box<Request>> {
-        let shared = lock(&self.0).get(&node).map(|exchange| Arc::clone(&exchange.call));
-        let Some(shared) = shared.filter(|_| is_short(&request)) else {
+    /// The request, not sent: no exchange is open, it is full, or the request is too long for one.
+    pub(super) fn send(&self, way: Way, request: Request) -> Result<Sent, Box<Request>> {
+        let shared = lock(&self.all).get(&way).map(|exchange| Arc::clone(&exchange.call));
+        let fits = way == Way::short(way.node) || request.encoded_len() <= LONG_BYTES_MAX;
+        let Some(shared) = shared.filter(|_| fits) else {
             return Err(request.into());
         };
         let mut call = lock(&shared);
@@ -77,25 +108,25 @@ impl Exchanges {
     }
 
     pub(super) fn close(&self, node: u64) {
-        lock(&self.0).remove(&node);
+        lock(&self.all).retain(|way, _| way.node != node);
     }
 
     pub(super) fn close_all(&self) {
-        lock(&self.0).clear();
+        lock(&self.all).clear();
     }
 
-    /// Requests that wait for that node's answer; `None` where no exchange with it is open.
+    /// Requests that wait for their answers there; `None` where no exchange is open.
     #[cfg(test)]
-    pub(super) fn waiting(&self, node: u64) -> Option<usize> {
-        let all = lock(&self.0);
-        let call = lock(&all.get(&node)?.call);
+    pub(super) fn waiting(&self, way: Way) -> Option<usize> {
+        let all = lock(&self.all);
+        let call = lock(&all.get(&way)?.call);
         call.requests.is_some().then(|| call.waiting.len())
     }
 }
 
 /// As its answer will be, as far as can be told.
 fn is_short(request: &Request) -> bool {
-    request.encoded_len() <= REQUEST_BYTES_MAX
+    request.encoded_len() <= SHORT_BYTES_MAX
         && !matches!(request.operation(), Operation::List | Operation::Scan)
 }
 
@@ -132,7 +163,14 @@ impl Running {
         let mut answers = opened.into_inner();
         lock(&self.0).requests = Some(requests);
         while let Ok(Some(answer)) = answers.message().await {
-            let sender = lock(&self.0).waiting.remove(&answer.tag);
+            let mut call = lock(&self.0);
+            // Both ends keep a buffer as large as the largest message was, for as long as the call is
+            // open. Without more requests it ends, once those that are in it have their answers.
+            if answer.encoded_len() > KEPT_BYTES_MAX {
+                call.requests = None;
+            }
+            let sender = call.waiting.remove(&answer.tag);
+            drop(call);
             if let Some(sender) = sender {
                 // Whoever has gone does not want to know.
                 drop(sender.send(answer));
@@ -215,5 +253,14 @@ pub(super) const REQUESTS_MAX: usize = 1024;
 /// At its other end, where those run on too that were given up.
 const AT_WORK_MAX: usize = 2 * REQUESTS_MAX;
 
-/// Beside sending more, a call costs little.
-const REQUEST_BYTES_MAX: usize = 64 << 10;
+/// One alone would be one task, which encrypts on one core.
+pub(super) const LONG_WAYS: usize = 2;
+
+/// Of a request that others may have to wait for.
+pub(super) const SHORT_BYTES_MAX: usize = 64 << 10;
+
+/// Of a request in an exchange: beside sending more, a call costs little.
+pub(super) const LONG_BYTES_MAX: usize = 256 << 10;
+
+/// Of an answer after which an exchange stays open.
+pub(super) const KEPT_BYTES_MAX: usize = 1 << 20;

@@ -13,7 +13,7 @@ use tonic::transport::Channel;
 use tonic::{Request, Response, Status, Streaming};
 
 use super::Cluster;
-use super::exchange::{self, Answers, broke_off};
+use super::exchange::{self, Answers, Way, broke_off};
 use super::forward::{
     ForwardError, Forwarded, Outcome, decode, decode_answer, encode, encode_answer,
 };
@@ -49,10 +49,11 @@ impl Cluster {
         forwarded: &Forwarded,
     ) -> Result<(Outcome, u64), ForwardError> {
         let message = encode(forwarded);
+        let way = self.exchanges.way(node, &message);
         let answer = async {
-            match self.exchanges.send(node, message) {
+            match self.exchanges.send(way, message) {
                 Ok(sent) => sent.answer().await,
-                Err(message) => Box::pin(self.call(node, info, *message)).await,
+                Err(message) => Box::pin(self.call(way, info, *message)).await,
             }
         };
         match tokio::time::timeout(forwarded.remaining, answer).await {
@@ -78,7 +79,7 @@ impl Cluster {
         body: BodyChunks,
     ) -> Result<(Outcome, u64), ForwardError> {
         let message = encode(forwarded);
-        let mut client = self.forward_client(node, info);
+        let mut client = self.forward_client(self.exchanges.long_way(node), info);
         let first = stream::once(async { Part::Request(message) });
         let parts = first.chain(parts(body)).map(|part| proto::UploadPart { part: Some(part) });
         match client.upload(parts).await {
@@ -94,18 +95,18 @@ impl Cluster {
     /// One request in a call of its own.
     async fn call(
         &self,
-        node: u64,
+        way: Way,
         info: &NodeInfo,
         message: proto::Request,
     ) -> Result<proto::Answer, Status> {
-        let mut client = self.forward_client(node, info);
+        let mut client = self.forward_client(way, info);
         let answer = client.handle(message).await?.into_inner();
-        self.exchanges.open(node, client);
+        self.exchanges.open(way, client);
         Ok(answer)
     }
 
-    fn forward_client(&self, node: u64, info: &NodeInfo) -> ForwardClient<Channel> {
-        ForwardClient::new(self.dialler.forward_channel(node, info))
+    fn forward_client(&self, way: Way, info: &NodeInfo) -> ForwardClient<Channel> {
+        ForwardClient::new(self.dialler.forward_channel(way, info))
             .max_decoding_message_size(MESSAGE_BYTES_MAX)
             .max_encoding_message_size(MESSAGE_BYTES_MAX)
     }

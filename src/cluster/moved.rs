@@ -9,6 +9,7 @@ use tonic::{Request, Response, Status};
 
 use super::Cluster;
 use super::dial::Dialler;
+use super::exchange::Way;
 use super::join::{JoinError, Joining, VERSION, answer, info, member, peer};
 use crate::proto::cluster as proto;
 use crate::proto::cluster::members_client::MembersClient;
@@ -110,7 +111,7 @@ impl Cluster {
     ) -> Result<(), JoinError> {
         let mut client = MembersClient::new(match shown {
             Shown::Certificate => self.dialler.channel(node, info, Lane::Control),
-            Shown::Keys => self.dialler.forward_channel(node, info),
+            Shown::Keys => self.dialler.forward_channel(Way::short(node), info),
         });
         let id = self.identity.id();
         let header = proto::Header { version: VERSION, sender: id, target: node };

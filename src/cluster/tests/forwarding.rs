@@ -6,6 +6,7 @@ use futures_util::future::join_all;
 use futures_util::stream;
 
 use super::harness::*;
+use crate::cluster::exchange::{LONG_BYTES_MAX, LONG_WAYS, SHORT_BYTES_MAX, Way};
 use crate::cluster::*;
 use crate::raft::Options;
 use crate::request::{Body, Error, Operation, Request};
@@ -24,9 +25,17 @@ fn forwarded(path: &str) -> Forwarded {
 }
 
 async fn ask(world: &World, from: &str, to: &str, path: &str) -> Result<Outcome, ForwardError> {
+    send(world, from, to, &forwarded(path)).await
+}
+
+async fn send(
+    world: &World,
+    from: &str,
+    to: &str,
+    asked: &Forwarded,
+) -> Result<Outcome, ForwardError> {
     let (node, to) = (world.node(from), world.node(to));
-    let asked = forwarded(path);
-    let answer = node.cluster.forward(to.raft.id(), &to.info, &asked);
+    let answer = node.cluster.forward(to.raft.id(), &to.info, asked);
     within(answer, "an answer").await.map(|(outcome, _)| outcome)
 }
 
@@ -136,8 +145,12 @@ async fn a_request_that_goes_in_circles_is_stopped() {
 
 /// Until so many requests wait in it; `None`: until it is closed.
 async fn exchange_has(world: &World, from: &str, to: &str, waiting: Option<usize>) {
+    way_has(world, from, Way::short(world.id(to)), waiting).await;
+}
+
+async fn way_has(world: &World, from: &str, way: Way, waiting: Option<usize>) {
     let looks = async {
-        while world.node(from).cluster.exchanges.waiting(world.id(to)) != waiting {
+        while world.node(from).cluster.exchanges.waiting(way) != waiting {
             tokio::task::yield_now().await;
         }
     };
@@ -185,4 +198,79 @@ async fn a_request_that_fails_leaves_the_exchange_to_others_until_either_end_sea
         let (answer, ()) = tokio::join!(ask(&world, "b", "a", "wait"), others);
         assert!(matches!(answer, Err(ForwardError::Unknown(why)) if why.contains("has ended")));
     }
+}
+
+/// From `b` to `a`.
+async fn long_ways_have(world: &World, waiting: Option<usize>) {
+    for connection in 1..=LONG_WAYS {
+        way_has(world, "b", Way { node: world.id("a"), connection }, waiting).await;
+    }
+}
+
+fn listing(path: &str) -> Forwarded {
+    let mut asked = forwarded(path);
+    asked.request.operation = Operation::List;
+    asked
+}
+
+fn padded(path: &str, bytes: usize) -> Forwarded {
+    let mut asked = forwarded(path);
+    asked.request.params.insert("padding".into(), "p".repeat(bytes).into());
+    asked
+}
+
+async fn open_long_ways(world: &World) {
+    for _ in 0..LONG_WAYS {
+        send(world, "b", "a", &listing("kv/")).await.unwrap();
+    }
+    long_ways_have(world, Some(0)).await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 1)]
+async fn long_requests_share_exchanges_of_their_own_but_for_the_longest() {
+    let world = World::of(&["a", "b"], Options::default()).await;
+    open_exchange(&world, "b", "a").await;
+    open_long_ways(&world).await;
+    let long = [listing("wait"), padded("wait", SHORT_BYTES_MAX), padded("wait", LONG_BYTES_MAX)];
+    for (asked, in_each) in long.iter().zip([1, 1, 0]) {
+        let mut handled = world.node("a").handled.subscribe();
+        let wanted = *handled.borrow() + u32::try_from(LONG_WAYS).unwrap();
+        let waits = join_all((0..LONG_WAYS).map(|_| send(&world, "b", "a", asked)));
+        let looks = async {
+            within(handled.wait_for(|count| *count == wanted), "they arrive").await.unwrap();
+            long_ways_have(&world, Some(in_each)).await;
+            exchange_has(&world, "b", "a", Some(0)).await;
+        };
+        tokio::select! {
+            () = looks => {}
+            _ = waits => panic!("nobody answers them"),
+        }
+    }
+    for sealed in ["a", "b"] {
+        open_long_ways(&world).await;
+        world.node(sealed).cluster.close_forwarding();
+        long_ways_have(&world, None).await;
+    }
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 1)]
+async fn after_a_long_answer_an_exchange_answers_those_that_wait_and_makes_room_for_a_new_one() {
+    let world = World::of(&["a", "b"], Options::default()).await;
+    open_exchange(&world, "b", "a").await;
+    let mut handled = world.node("a").handled.subscribe();
+    let others = async {
+        within(handled.wait_for(|count| *count == 2), "it arrives").await.unwrap();
+        let long = ask(&world, "b", "a", "long").await;
+        assert!(matches!(long, Ok(Outcome::Answered(Err(Error::BadRequest(_))))));
+        exchange_has(&world, "b", "a", None).await;
+        ask(&world, "b", "a", "kv/x").await.unwrap();
+    };
+    let (answer, ()) = tokio::join!(ask(&world, "b", "a", "after two more"), others);
+    assert!(matches!(answer, Ok(Outcome::NotActive)), "{answer:?}");
+    let reopens = async {
+        while world.node("b").cluster.exchanges.waiting(Way::short(world.id("a"))).is_none() {
+            ask(&world, "b", "a", "kv/x").await.unwrap();
+        }
+    };
+    within(reopens, "a new exchange").await;
 }

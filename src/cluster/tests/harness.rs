@@ -14,6 +14,7 @@ use tokio::sync::watch;
 use tonic::transport::{Channel, Endpoint};
 
 use crate::clock::{Clock as _, SystemClock};
+use crate::cluster::exchange::KEPT_BYTES_MAX;
 use crate::cluster::*;
 use crate::log::{BoxFuture, ReplicatedLog as _};
 use crate::raft::tests::opened_again;
@@ -160,9 +161,15 @@ impl ForwardHandler for Echo {
 
     fn handle(&self, forwarded: Forwarded) -> BoxFuture<'static, Outcome> {
         self.0.send_modify(|count| *count += 1);
+        let (number, mut handled) = (*self.0.borrow(), self.0.subscribe());
         Box::pin(async move {
             match forwarded.request.path.as_str() {
                 "wait" => std::future::pending().await,
+                "after two more" => {
+                    handled.wait_for(|count| *count >= number + 2).await.unwrap();
+                    Outcome::NotActive
+                }
+                "long" => Outcome::Answered(Err(Error::BadRequest("a".repeat(KEPT_BYTES_MAX)))),
                 "panic" => panic!("as asked for"),
                 "large" => Outcome::Answered(Err(Error::BadRequest("a".repeat(MESSAGE_BYTES_MAX)))),
                 "standby" => Outcome::NotActive,
