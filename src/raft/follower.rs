@@ -11,6 +11,7 @@ use tonic::Status;
 
 use super::network::VERSION;
 use super::peers::{Lane, Peers};
+use super::tap::Tap;
 use super::{Leader, RaftLog};
 use crate::log::{BoxFuture, LogError, Point, ReplicatedLog};
 use crate::proto::cluster as proto;
@@ -26,6 +27,7 @@ pub struct FollowerLog {
 struct Asking {
     peers: Arc<dyn Peers>,
     id: u64,
+    tap: Arc<Tap>,
     /// Held while the leader is asked.
     turn: tokio::sync::Mutex<()>,
     /// The question that comes next: who asks now may still join it, because it was not sent.
@@ -46,6 +48,7 @@ impl FollowerLog {
         let asking = Asking {
             peers,
             id: log.id(),
+            tap: log.witnesses.tap.clone(),
             turn: tokio::sync::Mutex::default(),
             next: Mutex::default(),
         };
@@ -59,6 +62,8 @@ impl FollowerLog {
             let limit = self.log.options.timing.election_max.max(ANSWER_TIME_MIN);
             let ask = async move {
                 let _turn = asking.turn.lock().await;
+                // A question costs as much as a read: those that are ready to run join it first.
+                tokio::task::yield_now().await;
                 drop(asking.next.lock().unwrap_or_else(PoisonError::into_inner).take());
                 let leader = leader.borrow().clone()?;
                 let asked = tokio::time::timeout(limit, asking.ask(&leader)).await;
@@ -82,10 +87,13 @@ impl FollowerLog {
 }
 
 impl Asking {
+    /// No read may join the question any more: this node's vote must be looked at after the last has come.
     async fn ask(&self, leader: &Leader) -> Result<ReadIndex, Status> {
         let channel = self.peers.channel(leader.id, &leader.info, Lane::Read);
         let header = proto::Header { version: VERSION, sender: self.id, target: leader.id };
-        let request = proto::ReadIndexRequest { header: Some(header) };
+        let follows = self.tap.follows(leader.leadership);
+        let follows_in_term = if follows { leader.leadership.term } else { 0 };
+        let request = proto::ReadIndexRequest { header: Some(header), follows_in_term };
         let answer = RaftClient::new(channel).read_index(request).await?.into_inner();
         let read = answer.read.ok_or_else(|| Status::internal("an answer without an index"))?;
         Ok(ReadIndex { index: read.index, leadership: leader.leadership })
@@ -110,7 +118,7 @@ impl ReplicatedLog for FollowerLog {
     }
 }
 
-/// A leader that is asked makes a round trip to a quorum itself.
+/// A leader that is asked may make a round trip to a quorum itself.
 const ANSWER_TIME_MIN: Duration = Duration::from_millis(250);
 
 /// For what the leader has committed to arrive here. Where it takes longer, the leader answers.

@@ -235,7 +235,7 @@ impl RaftLog {
             raft: self.raft.clone(),
             state: self.state.clone(),
             candidacy: self.candidacy.clone(),
-            tap: self.witnesses.tap.clone(),
+            witnesses: self.witnesses.clone(),
             statuses: self.statuses.clone(),
             status: Arc::new(move || own.status(*applied.borrow())),
             heartbeat: self.options.timing.heartbeat,

@@ -23,15 +23,16 @@ use super::peers::{NodeStatus, Statuses};
 use super::snapshot::{Receiving, SnapshotData};
 use super::state::StateStore;
 use super::state_machine::Snapshot;
-use super::tap::Tap;
 use super::types::{
     LogId, Malformed, SnapshotMeta, TypeConfig, Vote, decode_entry, decode_log_id_option,
-    decode_vote, encode_log_id, encode_vote,
+    decode_vote, encode_log_id, encode_vote, from_entry_id,
 };
+use super::witness::Witnesses;
 use crate::proto::cluster as proto;
 use crate::proto::cluster::append_response::Result as AppendResult;
 use crate::proto::cluster::raft_server;
 use crate::record::Leadership;
+use crate::store::EntryId;
 use crate::telemetry::{Summary, Timed};
 
 /// Whose certificate a connection showed. Whoever serves [`RaftService`] puts it into the
@@ -49,7 +50,7 @@ pub struct RaftService {
     pub(super) raft: Raft,
     pub(super) state: Arc<dyn StateStore>,
     pub(super) candidacy: Arc<Candidacy>,
-    pub(super) tap: Arc<Tap>,
+    pub(super) witnesses: Arc<Witnesses>,
     pub(super) statuses: Arc<Statuses>,
     pub(super) status: StatusSource,
     /// How often a leader is heard.
@@ -168,7 +169,7 @@ impl raft_server::Raft for RaftService {
         &self,
         request: Request<Streaming<proto::InquireRequest>>,
     ) -> Result<Response<Self::InquireStream>, Status> {
-        let (admitted, tap) = (self.admit(&request)?, self.tap.clone());
+        let (admitted, tap) = (self.admit(&request)?, self.witnesses.tap.clone());
         Ok(Response::new(Box::pin(request.into_inner().map(move |question| {
             let proto::InquireRequest { header, term, number } = question?;
             admitted.check(header.as_ref(), admitted.peer)?;
@@ -256,14 +257,12 @@ impl raft_server::Raft for RaftService {
         admitted.check(request.get_ref().header.as_ref(), admitted.peer)?;
         // Who asks will wait until it has applied so far.
         self.statuses.entries.hurry();
-        match self.raft.get_read_linearizer(ReadPolicy::ReadIndex).await {
-            Ok(linearizer) => {
-                let read = encode_log_id(linearizer.read_log_id().log_id());
-                Ok(Response::new(proto::ReadIndexResponse { read: Some(read) }))
-            }
-            Err(RaftError::APIError(_)) => Err(Status::unavailable("this node does not lead")),
-            Err(RaftError::Fatal(fatal)) => Err(fatal_error(&fatal)),
-        }
+        let read =
+            match self.read_index_by_witness(admitted.peer, request.get_ref().follows_in_term) {
+                Some(read) => read,
+                None => self.read_index_by_heartbeats().await?,
+            };
+        Ok(Response::new(proto::ReadIndexResponse { read: Some(encode_log_id(&read)) }))
     }
 
     async fn spare(
@@ -282,6 +281,23 @@ impl raft_server::Raft for RaftService {
 }
 
 impl RaftService {
+    /// The newest entry that anybody may have read, here or at a follower. `None` unless `witness`, which
+    /// follows this node in `term`, makes a quorum with it.
+    fn read_index_by_witness(&self, witness: u64, term: u64) -> Option<LogId> {
+        // First: from then on what is committed includes all of earlier leaders.
+        let own = self.witnesses.arrived().filter(|own| own.term == term)?;
+        let index = self.witnesses.tap.committed().max(self.statuses.told_committed());
+        self.witnesses.confirm(&[witness], own).then(|| from_entry_id(EntryId::new(index, own)))
+    }
+
+    async fn read_index_by_heartbeats(&self) -> Result<LogId, Status> {
+        match self.raft.get_read_linearizer(ReadPolicy::ReadIndex).await {
+            Ok(linearizer) => Ok(*linearizer.read_log_id().log_id()),
+            Err(RaftError::APIError(_)) => Err(Status::unavailable("this node does not lead")),
+            Err(RaftError::Fatal(fatal)) => Err(fatal_error(&fatal)),
+        }
+    }
+
     /// Answers this node's vote.
     pub(super) async fn install(&self, vote: Vote, snapshot: Snapshot) -> Result<Vote, Status> {
         // The state is exported when it is sent, and its sender may have followed another by then.

@@ -1,6 +1,7 @@
-//! Votes and memberships on their way to the log.
+//! Votes, memberships and commits on their way to the log.
 //!
-//! **Invariant:** each is seen here before any other node hears of it.
+//! **Invariant:** a vote or a membership is seen here before any other node hears of it, a commit before this
+//! node applies it.
 
 use std::io;
 use std::sync::atomic::{AtomicU64, Ordering::SeqCst};
@@ -16,12 +17,13 @@ use crate::record::Leadership;
 pub(super) struct Tap {
     vote: Mutex<Option<Leadership>>,
     membership: AtomicU64,
+    committed: AtomicU64,
 }
 
 impl Tap {
     pub(super) fn new(vote: Option<Vote>) -> Self {
         let vote = Mutex::new(vote.map(|vote| leadership(&vote.leader_id)));
-        Self { vote, membership: AtomicU64::new(0) }
+        Self { vote, membership: AtomicU64::new(0), committed: AtomicU64::new(0) }
     }
 
     /// Whether this node has voted for nobody since that leader.
@@ -32,6 +34,12 @@ impl Tap {
     /// Index of the last membership since that vote; 0: none.
     pub(super) fn membership(&self) -> u64 {
         self.membership.load(SeqCst)
+    }
+
+    /// Index of the last commit since this node's start; 0: none. What it has applied can be read a little
+    /// before it is told, but never before this.
+    pub(super) fn committed(&self) -> u64 {
+        self.committed.load(SeqCst)
     }
 
     pub(super) fn vote(&self, vote: &Vote) {
@@ -79,6 +87,7 @@ impl<L: RaftLogStorage<TypeConfig>> RaftLogStorage<TypeConfig> for TappedLog<L> 
     }
 
     async fn save_committed(&mut self, committed: Option<LogId>) -> io::Result<()> {
+        self.tap.committed.fetch_max(committed.map_or(0, |id| id.index), SeqCst);
         self.log.save_committed(committed).await
     }
 

@@ -112,6 +112,11 @@ async fn entries_are_asked_for_before_a_node_that_refuses_connections_is_called(
     assert!(connection.stream_append(nothing, RPCOption::new(DEADLINE)).await.is_ok(), "no call");
 }
 
+/// As in the moment after it has voted so, before raft reports that.
+pub(crate) fn vote_unreported(node: &RaftLog, candidate: Leadership) {
+    node.witnesses.tap.vote(&types::Vote::new(candidate.term, candidate.node));
+}
+
 /// A node alone, which leads.
 pub(crate) async fn alone(
     log: impl RaftLogStorage<TypeConfig>,

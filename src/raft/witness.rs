@@ -1,7 +1,8 @@
 //! Voters that have voted for nobody since show the leader that it leads still, where they make a quorum with it.
 //!
-//! Each looks at its vote after a request has come, as it sends that on or is asked (`inquiry`), and the leader at its
-//! own after that. A later leader needs the vote of one of them: so there was none when the request came, which is all that a round
+//! Each looks at its vote after a request has come, as it sends that on, asks how far the log is (`follower`) or is
+//! asked (`inquiry`), and the leader at its own after that.
+//! A later leader needs the vote of one of them: so there was none when the request came, which is all that a round
 //! of heartbeats would tell (Raft dissertation 6.4). No clock has a part in it.
 //!
 //! **Invariant:** a vote is taken from the `tap`, never from what raft reports, which comes later.

@@ -6,8 +6,8 @@ use super::harness::*;
 use crate::log::ReplicatedLog as _;
 use crate::proto::cluster as proto;
 use crate::proto::cluster::raft_client::RaftClient;
-use crate::raft::tests::inquire;
-use crate::raft::{Lane, Options, Profile, Timing};
+use crate::raft::tests::{inquire, vote_unreported};
+use crate::raft::{FollowerLog, Lane, Options, Profile, Timing};
 use crate::record::Leadership;
 
 /// `a` leads, and with timers so long that it goes on.
@@ -78,6 +78,32 @@ async fn nobody_is_a_witness_for_a_leader_that_has_not_heard_of_the_next() {
     for (name, node) in world.nodes.iter().filter(|(name, _)| **name != first) {
         assert_eq!(node.raft.witness(then), None, "{name}");
     }
+}
+
+/// Whether `b` may read, once `a` has no answer from anybody but that one's question.
+async fn reads_unheard(world: &World) -> bool {
+    let b = world.node("b");
+    for name in world.nodes.keys().filter(|name| **name != "a") {
+        world.bar(name, "a");
+    }
+    let log = FollowerLog::new(b.raft.clone(), b.cluster.peers());
+    within(log.begin(), "an answer").await.is_ok()
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 1)]
+async fn a_standby_that_reads_is_its_own_witness_until_it_votes_for_another() {
+    let (world, now) = led(&["a", "b", "c"]).await;
+    world.holds("b", 1, b"after all changes").await;
+    assert!(reads_unheard(&world).await);
+    vote_unreported(&world.node("b").raft, Leadership { term: now.term + 1, node: world.id("c") });
+    assert!(!reads_unheard(&world).await);
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 1)]
+async fn of_four_a_standby_that_reads_is_not_witness_enough() {
+    let (world, _) = led(&["a", "b", "c", "d"]).await;
+    world.holds("b", 1, b"after all changes").await;
+    assert!(!reads_unheard(&world).await);
 }
 
 /// One may fail at any time, where a follower is slow.

@@ -88,8 +88,40 @@ async fn a_standby_that_reads_does_not_rest() {
     let node = leading(Arc::new(NoObserver)).await;
     let mut rested = Box::pin(node.statuses.entries.rested(Some(Instant::now() + DEADLINE)));
     assert!((&mut rested).now_or_never().is_none());
-    node.service().read_index(of_node_8(proto::ReadIndexRequest { header: HEADER })).await.unwrap();
+    read_index(&node, 0).await;
     assert!(rested.now_or_never().is_some());
+    node.shutdown().await;
+}
+
+async fn read_index(node: &RaftLog, follows_in_term: u64) -> u64 {
+    let asked = of_node_8(proto::ReadIndexRequest { header: HEADER, follows_in_term });
+    node.service().read_index(asked).await.unwrap().into_inner().read.unwrap().index
+}
+
+#[tokio::test]
+async fn a_standby_waits_for_what_another_follower_may_have_applied() {
+    let node = leading(Arc::new(NoObserver)).await;
+    let told = *node.applied().borrow() + 1;
+    node.statuses.tell_committed(told);
+    assert_eq!(read_index(&node, leads(&node).await.leadership.term).await, told);
+    node.shutdown().await;
+}
+
+#[tokio::test]
+async fn a_standby_waits_for_what_the_leader_is_applying() {
+    let (go_on, goes_on) = std::sync::mpsc::channel();
+    let holds = Arc::new(Holds { begun: Default::default(), goes_on: Mutex::new(goes_on) });
+    let node = leading(holds.clone()).await;
+    let own = leads(&node).await.leadership;
+    let asked = async {
+        holds.begun.notified().await;
+        // Raft's only thread is held: it has no part in the answer.
+        let index = read_index(&node, own.term).now_or_never();
+        drop(go_on);
+        index
+    };
+    let (written, index) = tokio::join!(node.propose(put(own, 1, b"one")), asked);
+    assert_eq!((written.unwrap(), index), (Applied::Committed, Some(*node.applied().borrow())));
     node.shutdown().await;
 }
 
