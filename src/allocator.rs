@@ -33,8 +33,12 @@ pub fn keep_freed_pages() {
     }
 }
 
-/// Asks the threads of these runtimes to [`collect`], and wakes them for it as far as tasks do.
+/// Asks the threads of these runtimes to [`collect`], and wakes them for it as far as tasks do. To be
+/// called in a runtime.
 pub fn give_back(runtimes: &[Handle]) {
+    // LMDB takes the pages of large values from the C library, which would keep a whole checkpoint's.
+    #[cfg(target_env = "gnu")]
+    drop(tokio::task::spawn_blocking(|| malloc_trim(0)));
     ASKED.fetch_add(1, Ordering::Relaxed);
     for runtime in runtimes {
         for _ in 0..runtime.metrics().num_workers() {
@@ -63,8 +67,10 @@ thread_local! {
     static DONE: Cell<u64> = const { Cell::new(0) };
 }
 
-#[expect(unsafe_code, reason = "as in `mimalloc.h`; any thread may collect at any time")]
+#[expect(unsafe_code, reason = "as in `mimalloc.h` and `malloc.h`; any thread may collect or trim")]
 unsafe extern "C" {
+    #[cfg(target_env = "gnu")]
+    safe fn malloc_trim(pad: libc::size_t) -> libc::c_int;
     safe fn mi_collect(force: bool);
     fn mi_option_set(option: libc::c_int, value: libc::c_long);
     #[cfg(test)]

@@ -24,7 +24,8 @@ pub(super) fn staggered(
 }
 
 /// Whenever writes have ebbed: what they have left in memory goes to disk, so that a restart need not
-/// apply it again, and the memory to the system.
+/// apply it again, and the memory to the system. That is given back at each look from then on: reads
+/// take memory too, and so do connections, which end at any time.
 pub(super) fn watch_load(
     raft: &Arc<RaftLog>,
     store: &Arc<DiskStateStore>,
@@ -60,15 +61,12 @@ enum Due {
 struct Load {
     /// At the last look.
     overlay_bytes: usize,
-    /// Since the last load; a start is one.
-    has_given_back: bool,
 }
 
 impl Load {
     fn look(&mut self, overlay_bytes: usize, has_room: bool) -> Option<Due> {
         let before = std::mem::replace(&mut self.overlay_bytes, overlay_bytes);
         if before.abs_diff(overlay_bytes) > QUIET_BYTES_MAX {
-            self.has_given_back = false;
             return None;
         }
         // A full disk ends writes too, and a checkpoint that fails ends the node.
@@ -76,7 +74,7 @@ impl Load {
             *self = Self::default();
             return Some(Due::Checkpoint);
         }
-        (!std::mem::replace(&mut self.has_given_back, true)).then_some(Due::Memory)
+        Some(Due::Memory)
     }
 }
 

@@ -7,14 +7,21 @@ fn looks<const N: usize>(kibibytes: [usize; N], has_room: bool) -> [Option<Due>;
 
 #[test]
 fn once_a_load_has_ebbed_a_checkpoint_is_made_and_then_memory_given_back() {
-    let due = [Some(Due::Memory), None, None, Some(Due::Checkpoint), Some(Due::Memory), None];
+    let due = [
+        Some(Due::Memory),
+        None,
+        None,
+        Some(Due::Checkpoint),
+        Some(Due::Memory),
+        Some(Due::Memory),
+    ];
     assert_eq!(looks([0, 20_000, 9000, 9010, 10, 20], true), due);
 }
 
 #[test]
 fn no_checkpoint_is_made_of_little_nor_on_a_full_disk() {
-    assert_eq!(looks([1000; 3], true), [None, Some(Due::Memory), None]);
-    assert_eq!(looks([9000; 3], false), [None, Some(Due::Memory), None]);
+    assert_eq!(looks([1000; 2], true), [None, Some(Due::Memory)]);
+    assert_eq!(looks([9000; 2], false), [None, Some(Due::Memory)]);
 }
 
 #[test]
