@@ -74,6 +74,11 @@ impl Barrier {
         self.read().is_none()
     }
 
+    /// See [`RecordCache::sweep`]. Blocks.
+    pub fn sweep_cache(&self) {
+        self.cache.sweep();
+    }
+
     /// Since it was sealed last, or made.
     pub fn since_closed(&self) -> Duration {
         self.closed.lock().unwrap_or_else(PoisonError::into_inner).elapsed()

@@ -50,6 +50,7 @@ mod signals;
 mod standing;
 mod start;
 mod succession;
+mod sweeping;
 mod tasks;
 mod tokens;
 mod unsealing;

@@ -1,5 +1,6 @@
 use std::any::Any;
 use std::hash::RandomState;
+use std::num::NonZeroUsize;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use lru::LruCache;
@@ -12,6 +13,10 @@ use crate::record::Revision;
 /// revision. Never a source of staleness: the revision is looked up before a cached value is used.
 /// An older listing spares the next one work, which relies on revisions that only rise, through a
 /// restore too. Dropped on seal, because it holds plaintext.
+///
+/// Beyond a few megabytes it is for records that are in use: one comes in when it is missed for the second
+/// time, and goes with a [`Self::sweep`]. So who reads all secrets once neither fills memory with them, nor pushes
+/// out tokens and policies.
 #[derive(Default)]
 pub struct RecordCache(Mutex<Records>);
 
@@ -19,8 +24,11 @@ struct Records {
     by_key: LruCache<Key, Parsed, RandomState>,
     /// What all of these take.
     parsed_bytes: usize,
-    /// How many were ever put in.
-    inserted: u64,
+    /// Rises with each that is put in, and with each sweep.
+    tick: u64,
+    /// The tick of the last sweep.
+    swept: u64,
+    doorkeeper: Doorkeeper,
     by_directory: LruCache<String, Arc<Listing>, RandomState>,
     /// What the names of all directories take.
     names_bytes: usize,
@@ -31,11 +39,16 @@ struct Records {
 struct Parsed {
     revision: Revision,
     value: Cached,
-    /// [`Records::inserted`] when it was last moved to the front.
+    /// [`Records::tick`] when it was last moved to the front.
     promoted: u64,
     /// In memory, roughly.
     bytes: usize,
 }
+
+/// Hashes of keys that were missed lately, each at a place that the next may take over (after Einziger, Friedman
+/// and Manes, *TinyLFU*, 2017). Empty until it is needed.
+#[derive(Default)]
+struct Doorkeeper(Vec<u64>);
 
 type Cached = Arc<dyn Any + Send + Sync>;
 
@@ -57,13 +70,13 @@ impl RecordCache {
     ) -> Option<Arc<T>> {
         let value = {
             let mut records = self.lock();
-            let inserted = records.inserted;
+            let tick = records.tick;
             let parsed =
                 records.by_key.peek_mut(key).filter(|parsed| parsed.revision == revision)?;
             let value = parsed.value.clone();
-            // Only newcomers push others out. To move what all threads ask for is slow for each.
-            if parsed.promoted != inserted {
-                parsed.promoted = inserted;
+            // Only newcomers and sweeps push others out. To move what all threads ask for is slow for each.
+            if parsed.promoted != tick {
+                parsed.promoted = tick;
                 records.by_key.promote(key);
             }
             value
@@ -71,7 +84,7 @@ impl RecordCache {
         value.downcast().ok()
     }
 
-    /// Keeps a value, unless all was dropped since `generation` was asked for.
+    /// Offers a value, which is not kept where all was dropped since `generation` was asked for.
     pub(super) fn insert(
         &self,
         generation: u64,
@@ -82,12 +95,12 @@ impl RecordCache {
     ) {
         let bytes = PARSED_BYTES_MIN + key.path().len() + stored_bytes * 2;
         let mut records = self.lock();
-        if records.generation != generation {
+        if records.generation != generation || !records.admits(&key) {
             return;
         }
         records.parsed_bytes += bytes;
-        records.inserted += 1;
-        let promoted = records.inserted;
+        records.tick += 1;
+        let promoted = records.tick;
         let replaced = records.by_key.put(key, Parsed { revision, value, promoted, bytes });
         records.parsed_bytes -= replaced.map_or(0, |parsed| parsed.bytes);
         while records.parsed_bytes > PARSED_BYTES_MAX
@@ -97,12 +110,28 @@ impl RecordCache {
         }
     }
 
+    /// Drops records that nobody has asked for since the last sweep, until few are left. May take a tenth
+    /// of a second, in which requests go on.
+    pub fn sweep(&self) {
+        // Each is freed without the lock.
+        std::iter::from_fn(|| self.lock().take_unused()).for_each(drop);
+        let mut records = self.lock();
+        records.tick += 1;
+        records.swept = records.tick;
+        if records.parsed_bytes <= UNUSED_BYTES_MAX {
+            // Its table shrinks only with a change of its bound.
+            let kept = NonZeroUsize::MIN.saturating_add(records.by_key.len());
+            records.by_key.resize(kept);
+            records.by_key.resize(NonZeroUsize::MAX);
+        }
+    }
+
     /// The last that was kept under this name, of whatever revision.
     pub(super) fn listing(&self, directory: &str) -> Option<Arc<Listing>> {
         self.lock().by_directory.get(directory).cloned()
     }
 
-    /// As [`Self::insert`]. One that alone takes more than all may is not kept.
+    /// Keeps a listing, unless all was dropped since `generation`. One that alone takes more than all may is not kept.
     pub(super) fn insert_listing(&self, generation: u64, directory: &str, listing: Arc<Listing>) {
         let bytes = listing.bytes();
         if bytes > NAMES_BYTES_MAX {
@@ -127,6 +156,33 @@ impl RecordCache {
     }
 }
 
+impl Records {
+    fn admits(&mut self, key: &Key) -> bool {
+        self.parsed_bytes < UNUSED_BYTES_MAX
+            || self.by_key.contains(key)
+            || self.doorkeeper.note(key)
+    }
+
+    fn take_unused(&mut self) -> Option<(Key, Parsed)> {
+        let (_, oldest) = self.by_key.peek_lru()?;
+        if self.parsed_bytes <= UNUSED_BYTES_MAX || oldest.promoted >= self.swept {
+            return None;
+        }
+        self.parsed_bytes -= oldest.bytes;
+        self.by_key.pop_lru()
+    }
+}
+
+impl Doorkeeper {
+    /// Tells whether it was noted already.
+    fn note(&mut self, key: &Key) -> bool {
+        self.0.resize(DOORKEEPER_PLACES, 0);
+        let hash = key.hash_in_memory();
+        let place = usize::try_from(hash % DOORKEEPER_PLACES as u64).unwrap_or_default();
+        self.0.get_mut(place).is_some_and(|noted| std::mem::replace(noted, hash) == hash)
+    }
+}
+
 impl Default for Records {
     fn default() -> Self {
         // Bounded by who fills it: a cache with a bound of its own takes the memory for it at once.
@@ -135,7 +191,9 @@ impl Default for Records {
             by_key: LruCache::unbounded_with_hasher(RandomState::new()),
             by_directory: LruCache::unbounded_with_hasher(RandomState::new()),
             parsed_bytes: 0,
-            inserted: 0,
+            tick: 0,
+            swept: 0,
+            doorkeeper: Doorkeeper::default(),
             names_bytes: 0,
             generation: 0,
         }
@@ -144,6 +202,12 @@ impl Default for Records {
 
 /// Of all records: some 80,000 tokens.
 const PARSED_BYTES_MAX: usize = 128 << 20;
+
+/// So much is kept of records, whether they are in use or not.
+const UNUSED_BYTES_MAX: usize = 2 << 20;
+
+/// Of as many records that are asked for in turn, a third comes in with the second round; of a million, hardly any.
+const DOORKEEPER_PLACES: usize = 16_384;
 
 /// Of one, beside its name and what it holds.
 const PARSED_BYTES_MIN: usize = 256;

@@ -23,7 +23,7 @@ fn what_was_parsed_before_the_cache_was_dropped_is_not_kept() {
 fn full_cache_drops_what_was_asked_for_longest_ago() {
     let cache = RecordCache::default();
     // Ten would fit but for their names. One that is replaced counts once.
-    for number in [0, 0].into_iter().chain(1..12) {
+    for number in (0..12).flat_map(|number| [number; 2]) {
         cache.insert(0, key(number), Revision(1), Arc::new(()), PARSED_BYTES_MAX / 20);
         assert!(cache.get::<()>(&key(0), Revision(1)).is_some());
     }
@@ -31,6 +31,47 @@ fn full_cache_drops_what_was_asked_for_longest_ago() {
     assert_eq!(cache.lock().by_key.len(), 9);
     assert_eq!([0, 1, 2, 3, 4].map(kept), [true, false, false, false, true]);
     assert!(kept(11));
+}
+
+/// Two are all that is kept unused.
+fn offer_half(cache: &RecordCache, number: usize, revision: u64) {
+    let stored_bytes = (UNUSED_BYTES_MAX / 2 - PARSED_BYTES_MIN - key(0).path().len()) / 2;
+    cache.insert(0, key(number), Revision(revision), Arc::new(()), stored_bytes);
+}
+
+/// Without asking for them.
+fn held(cache: &RecordCache) -> Vec<usize> {
+    (0..100).filter(|number| cache.lock().by_key.contains(&key(*number))).collect()
+}
+
+#[test]
+fn beyond_a_few_a_record_is_kept_once_it_is_missed_again() {
+    let cache = RecordCache::default();
+    (0..100).for_each(|number| offer_half(&cache, number, 1));
+    assert_eq!(held(&cache), [0, 1]);
+    offer_half(&cache, 99, 1);
+    assert_eq!(held(&cache), [0, 1, 99]);
+    offer_half(&cache, 0, 2);
+    assert!(
+        cache.get::<()>(&key(0), Revision(2)).is_some(),
+        "one that has changed keeps its place"
+    );
+}
+
+#[test]
+fn a_sweep_drops_what_was_not_asked_for_since_the_last_but_for_a_few() {
+    let cache = RecordCache::default();
+    let offer_all = || (0..12).for_each(|twice| offer_half(&cache, twice / 2, 1));
+    offer_all();
+    cache.sweep();
+    assert_eq!(held(&cache).len(), 6);
+    for (asked, left) in [(&[0, 2, 5][..], &[0, 2, 5][..]), (&[0], &[0, 5]), (&[], &[0, 5])] {
+        asked.iter().for_each(|number| drop(cache.get::<()>(&key(*number), Revision(1))));
+        cache.sweep();
+        assert_eq!(held(&cache), left, "{asked:?}");
+    }
+    offer_all();
+    assert_eq!(held(&cache).len(), 6, "there is room as before");
 }
 
 #[test]
