@@ -33,14 +33,15 @@ pub(crate) async fn measure(targets: &mut Vec<Target>, growth: &Growth, options:
     for size in &growth.sizes {
         targets.retain(|target| target.name() != "bao" || *size <= options.bao_max);
         println!("\n## {size} {}\n", growth.of);
-        for target in targets.iter().filter(|target| there == 0 || target.name() != SMALL) {
-            if let Target::Vault(cluster, _) = target {
+        for target in targets.iter_mut().filter(|target| there == 0 || target.name() != SMALL) {
+            if let Target::Vault(cluster, prepared) = target {
                 let taken = fill(cluster, there, *size, one).await;
+                prepared.filled = if growth.of == "secrets" { *size } else { 0 };
                 // Not once all are filled: the first would have rested for as long as the others take.
                 target.print_memory();
                 let rest = REST.min(taken);
                 tokio::time::sleep(rest).await;
-                println!("{}, after a rest of {rest:.0?}:", cluster.name);
+                println!("{}, after a rest of {rest:.0?}:", target.name());
                 target.print_memory();
             }
         }
@@ -64,6 +65,13 @@ pub(crate) async fn measure(targets: &mut Vec<Target>, growth: &Growth, options:
     if let Some(file) = &options.figure {
         std::fs::write(file, figure::draw(&growth.of, &lines)).unwrap();
     }
+}
+
+/// What the loads have left in memory, once caches have had time to let go of it.
+pub(crate) async fn rest(targets: &[Target]) {
+    tokio::time::sleep(2 * REST).await;
+    println!("\nAfter a rest of {:.0?}:", 2 * REST);
+    targets.iter().for_each(Target::print_memory);
 }
 
 /// From the start of three nodes that were killed until a secret is read.
@@ -102,7 +110,11 @@ async fn fill(
 
 fn secret(number: usize) -> (String, Value) {
     let data = json!({ "data": { "user": "app", "password": "p".repeat(64) } });
-    (format!("secret/data/fill/{}/{number}", number / 1000), data)
+    (secret_path(number), data)
+}
+
+pub(crate) fn secret_path(number: usize) -> String {
+    format!("secret/data/fill/{}/{number}", number / 1000)
 }
 
 /// A token each.

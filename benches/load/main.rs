@@ -14,11 +14,12 @@
 //! * `peers=etcd,nginx`: three of etcd beside writes (`put`, without TLS), an nginx beside reads
 //!   (one file of that size, over TLS); both of Debian's packages. `peers=proxy`: beside loads through a
 //!   standby, an nginx that passes the same requests to the active node.
-//! * `standby_reads=1`: another cluster of ours, whose standbys answer reads themselves.
+//! * `standby_reads=1`: the standbys of all clusters answer reads themselves; `0`: all forward them. Without it
+//!   each does as it does by default: OpenBao's answer, ours forward.
 //! * `goals=1`: the loads of `goals.rs`, and which of its goals are met; with `peers=etcd,nginx` all of them.
 //! * `growth=secrets:1000,10000,100000`: the same at each of these sizes; also `leases`, `mounts`,
 //!   `policies`. `figure=growth.svg` draws it. A second cluster of ours, `small`, stays at the first size:
-//!   the ratio to that is what growth costs. At the last size all nodes are killed and started again.
+//!   the ratio to that is what growth costs. At the last size all nodes rest, and are then killed and started again.
 //!   `bao_max=100000`: OpenBao, which takes long to fill, is left out beyond that size.
 //! * `folder=...`: for data; give one on the disk that counts.
 //!
@@ -92,6 +93,7 @@ async fn main() {
         target.print_memory();
     }
     if options.growth.is_some() {
+        growth::rest(&targets).await;
         growth::restart(&mut targets).await;
     }
     if let Some(Target::Vault(own, _)) = targets.first_mut() {
@@ -103,14 +105,12 @@ fn clusters(options: &Options, folder: &Path) -> Vec<Cluster> {
     let tls = options.tls.then(|| Certificate::new(&folder.join("tls")));
     let given = std::env::var_os("STRONGROOM_BINARY");
     let own = given.as_ref().map_or(Path::new(env!("CARGO_BIN_EXE_strongroom")), Path::new);
-    let setting = |more| Setting { tls: tls.clone(), more };
+    let reads = options.standby_reads.map(|reads| format!("disable_standby_reads = {}\n", !reads));
+    let reads = reads.unwrap_or_default();
+    let setting = |more: &str| Setting { tls: tls.clone(), more: [&reads, more].concat().leak() };
     let mut clusters = vec![Cluster::new("strongroom", own, folder, &setting(""))];
     if options.growth.is_some() {
         clusters.push(Cluster::new(growth::SMALL, own, folder, &setting("")));
-    }
-    if options.standby_reads {
-        let reading = setting("disable_standby_reads = false\n");
-        clusters.push(Cluster::new("reading", own, folder, &reading));
     }
     if let Some(bao) = std::env::var_os("BAO_BINARY") {
         // It takes audit devices over its API only if it is told to.

@@ -17,7 +17,8 @@ pub(crate) struct Options {
     pub(crate) audit: bool,
     pub(crate) http2: bool,
     pub(crate) peers: Vec<String>,
-    pub(crate) standby_reads: bool,
+    /// Of all clusters alike; `None`: each has its own default.
+    pub(crate) standby_reads: Option<bool>,
     pub(crate) goals: bool,
     pub(crate) growth: Option<Growth>,
     /// Of the sizes, for OpenBao.
@@ -60,7 +61,7 @@ impl Options {
             audit: false,
             http2: false,
             peers: Vec::new(),
-            standby_reads: false,
+            standby_reads: None,
             goals: false,
             growth: None,
             bao_max: usize::MAX,
@@ -90,7 +91,7 @@ impl Options {
             "audit" => self.audit = value == "1",
             "http2" => self.http2 = value == "1",
             "peers" => self.peers = value.split(',').map(str::to_owned).collect(),
-            "standby_reads" => self.standby_reads = value == "1",
+            "standby_reads" => self.standby_reads = Some(value == "1"),
             "goals" => self.goals = value == "1",
             "growth" => {
                 let (of, sizes) = value.split_once(':').expect("growth=secrets:1000,10000");

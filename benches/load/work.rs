@@ -1,11 +1,13 @@
 //! What clients ask for, and what has to be there first.
 
 use std::sync::Arc;
+use std::sync::atomic::{AtomicUsize, Ordering};
 
 use bytes::Bytes;
 use hyper::Method;
 use serde_json::{Value, json};
 
+use crate::growth;
 use crate::nodes::{Cluster, bytes};
 use crate::options::Options;
 use crate::servers::Postgres;
@@ -34,6 +36,7 @@ pub(crate) enum Need {
 pub(crate) const WORKS: &[Work] = &[
     Work { name: "kv-write", need: Need::Secrets, ask: write },
     Work { name: "kv-read", need: Need::Secrets, ask: read },
+    Work { name: "kv-read-any", need: Need::Secrets, ask: read_any },
     Work {
         name: "kv-mixed",
         need: Need::Secrets,
@@ -131,11 +134,25 @@ fn read(_: &Prepared, client: usize, number: usize) -> (Method, String, Bytes) {
     (Method::GET, path, Bytes::new())
 }
 
+/// Of all that `growth=secrets` has made, each in turn and far from the last: among many, none is in a cache.
+fn read_any(prepared: &Prepared, client: usize, number: usize) -> (Method, String, Bytes) {
+    const PRIME: usize = 611_953;
+    let turn = prepared.turn.fetch_add(1, Ordering::Relaxed);
+    match (turn * PRIME).checked_rem(prepared.filled) {
+        Some(any) => (Method::GET, growth::secret_path(any), Bytes::new()),
+        None => read(prepared, client, number),
+    }
+}
+
 /// What clients send, made once.
 #[derive(Clone, Default)]
 pub(crate) struct Prepared {
     /// Of a policy of its own, as applications have.
     pub(crate) token: Arc<str>,
+    /// Secrets that [`growth`] has made.
+    pub(crate) filled: usize,
+    /// How many of them were asked for, by all clients in all rounds.
+    turn: Arc<AtomicUsize>,
     secret: Bytes,
     child: Bytes,
     login: Bytes,
