@@ -36,9 +36,13 @@ pub fn keep_freed_pages() {
 /// Asks the threads of these runtimes to [`collect`], and wakes them for it as far as tasks do. To be
 /// called in a runtime.
 pub fn give_back(runtimes: &[Handle]) {
-    // LMDB takes the pages of large values from the C library, which would keep a whole checkpoint's.
     #[cfg(target_env = "gnu")]
-    drop(tokio::task::spawn_blocking(|| malloc_trim(0)));
+    drop(tokio::task::spawn_blocking(|| {
+        // LMDB takes the pages of large values from the C library, which would keep a whole checkpoint's.
+        malloc_trim(0);
+        // Without this work the thread would end, and leave its heap to those that collect.
+        collect();
+    }));
     ASKED.fetch_add(1, Ordering::Relaxed);
     for runtime in runtimes {
         for _ in 0..runtime.metrics().num_workers() {
