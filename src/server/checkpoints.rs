@@ -1,4 +1,4 @@
-//! When a node makes its checkpoints: not when the others do, and once a load has ended.
+//! When a node makes its checkpoints: not when the others do, and early where it has time for that.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -23,9 +23,11 @@ pub(super) fn staggered(
     (raft, state)
 }
 
-/// Whenever writes have ebbed: what they have left in memory goes to disk, so that a restart need not
-/// apply it again, and the memory to the system. That is given back at each look from then on: reads
-/// take memory too, and so do connections, which end at any time.
+/// While writes are few, checkpoints are small, and free memory goes back to the system: reads take
+/// memory too, and so do connections, which end at any time.
+///
+/// Under a heavy load neither is done. There small checkpoints would cost up to a sixth of the rate,
+/// so the state's own bound decides, for some 50 MB more.
 pub(super) fn watch_load(
     raft: &Arc<RaftLog>,
     store: &Arc<DiskStateStore>,
@@ -38,52 +40,62 @@ pub(super) fn watch_load(
             tokio::time::sleep(LOOK).await;
             let Some(state) = store.upgrade().map(|store| store.state().clone()) else { return };
             let has_room = raft.upgrade().is_some_and(|raft| raft.disk_room() > 0);
-            match load.look(state.overlay_bytes(), has_room) {
+            let due = load.look(state.overlay_bytes(), has_room);
+            if due.checkpoint {
                 // One that fails tells that itself.
-                Some(Due::Checkpoint) => {
-                    drop(tokio::task::spawn_blocking(move || state.checkpoint()).await)
-                }
-                Some(Due::Memory) => allocator::give_back(&runtimes),
-                None => {}
+                drop(tokio::task::spawn_blocking(move || state.checkpoint()).await);
+            }
+            if due.memory {
+                allocator::give_back(&runtimes);
             }
         }
     }));
     Ok(())
 }
 
-#[derive(Debug, Eq, PartialEq)]
-enum Due {
-    Checkpoint,
-    Memory,
+#[derive(Debug, Default)]
+struct Due {
+    checkpoint: bool,
+    memory: bool,
 }
 
 #[derive(Default)]
 struct Load {
     /// At the last look.
     overlay_bytes: usize,
+    /// In a row.
+    light_looks: u64,
 }
 
 impl Load {
-    fn look(&mut self, overlay_bytes: usize, has_room: bool) -> Option<Due> {
+    fn look(&mut self, overlay_bytes: usize, has_room: bool) -> Due {
         let before = std::mem::replace(&mut self.overlay_bytes, overlay_bytes);
-        if before.abs_diff(overlay_bytes) > QUIET_BYTES_MAX {
-            return None;
+        // Where it is less than before, all of it has come since a checkpoint began.
+        let written = overlay_bytes.checked_sub(before).unwrap_or(overlay_bytes);
+        self.light_looks = if written > LIGHT_BYTES_MAX { 0 } else { self.light_looks + 1 };
+        if self.light_looks < LIGHT_LOOKS_MIN {
+            return Due::default();
         }
         // A full disk ends writes too, and a checkpoint that fails ends the node.
-        if overlay_bytes >= CHECKPOINT_BYTES_MIN && has_room {
-            *self = Self::default();
-            return Some(Due::Checkpoint);
+        let checkpoint = overlay_bytes >= CHECKPOINT_BYTES_MIN && has_room;
+        if checkpoint {
+            self.overlay_bytes = 0;
         }
-        Some(Due::Memory)
+        Due { checkpoint, memory: self.light_looks.is_multiple_of(MEMORY_EVERY_LOOKS) }
     }
 }
 
-const LOOK: Duration = Duration::from_secs(5);
+const LOOK: Duration = Duration::from_secs(1);
 
-/// Between two looks: some twenty secrets a second.
-const QUIET_BYTES_MAX: usize = 256 << 10;
+/// Between two looks: some 800 secrets of 1 KiB a second.
+const LIGHT_BYTES_MAX: usize = 2 << 20;
 
-const CHECKPOINT_BYTES_MIN: usize = 4 << 20;
+/// A shorter lull is part of a heavy load.
+const LIGHT_LOOKS_MIN: u64 = 10;
+
+const MEMORY_EVERY_LOOKS: u64 = 5;
+
+const CHECKPOINT_BYTES_MIN: usize = 2 << 20;
 
 #[cfg(test)]
 mod tests;
