@@ -28,8 +28,10 @@ struct Records {
     tick: u64,
     /// The tick of the last sweep.
     swept: u64,
+    /// How many there have been.
+    sweeps: u64,
     doorkeeper: Doorkeeper,
-    by_directory: LruCache<String, Arc<Listing>, RandomState>,
+    by_directory: LruCache<String, Listed, RandomState>,
     /// What the names of all directories take.
     names_bytes: usize,
     /// Raised by every clearing: what a transaction of before it has parsed is not kept.
@@ -42,6 +44,14 @@ struct Parsed {
     /// [`Records::tick`] when it was last moved to the front.
     promoted: u64,
     /// In memory, roughly.
+    bytes: usize,
+}
+
+struct Listed {
+    listing: Arc<Listing>,
+    /// [`Records::sweeps`] when it was last asked for.
+    asked: u64,
+    /// In memory, roughly: with the directory's name, which a client chooses.
     bytes: usize,
 }
 
@@ -93,7 +103,7 @@ impl RecordCache {
         value: Cached,
         stored_bytes: usize,
     ) {
-        let bytes = PARSED_BYTES_MIN + key.path().len() + stored_bytes * 2;
+        let bytes = ENTRY_BYTES_MIN + key.path().len() + stored_bytes * 2;
         let mut records = self.lock();
         if records.generation != generation || !records.admits(&key) {
             return;
@@ -110,12 +120,14 @@ impl RecordCache {
         }
     }
 
-    /// Drops records that nobody has asked for since the last sweep, until few are left. May take a tenth
-    /// of a second, in which requests go on.
+    /// Drops records that nobody has asked for since the last sweep, and listings that nobody has for
+    /// several, until few are left. May take a tenth of a second, in which requests go on.
     pub fn sweep(&self) {
         // Each is freed without the lock.
         std::iter::from_fn(|| self.lock().take_unused()).for_each(drop);
+        std::iter::from_fn(|| self.lock().take_unused_listing()).for_each(drop);
         let mut records = self.lock();
+        records.sweeps += 1;
         records.tick += 1;
         records.swept = records.tick;
         if records.parsed_bytes <= UNUSED_BYTES_MAX {
@@ -128,12 +140,15 @@ impl RecordCache {
 
     /// The last that was kept under this name, of whatever revision.
     pub(super) fn listing(&self, directory: &str) -> Option<Arc<Listing>> {
-        self.lock().by_directory.get(directory).cloned()
+        let records = &mut *self.lock();
+        let listed = records.by_directory.get_mut(directory)?;
+        listed.asked = records.sweeps;
+        Some(listed.listing.clone())
     }
 
     /// Keeps a listing, unless all was dropped since `generation`. One that alone takes more than all may is not kept.
     pub(super) fn insert_listing(&self, generation: u64, directory: &str, listing: Arc<Listing>) {
-        let bytes = listing.bytes();
+        let bytes = ENTRY_BYTES_MIN + directory.len() + listing.bytes();
         if bytes > NAMES_BYTES_MAX {
             return;
         }
@@ -142,12 +157,13 @@ impl RecordCache {
             return;
         }
         records.names_bytes += bytes;
-        let replaced = records.by_directory.put(directory.to_owned(), listing);
-        records.names_bytes -= replaced.map_or(0, |listing| listing.bytes());
+        let listed = Listed { listing, asked: records.sweeps, bytes };
+        let replaced = records.by_directory.put(directory.to_owned(), listed);
+        records.names_bytes -= replaced.map_or(0, |listed| listed.bytes);
         while records.names_bytes > NAMES_BYTES_MAX || records.by_directory.len() > DIRECTORIES_MAX
         {
             let Some((_, oldest)) = records.by_directory.pop_lru() else { break };
-            records.names_bytes -= oldest.bytes();
+            records.names_bytes -= oldest.bytes;
         }
     }
 
@@ -171,6 +187,15 @@ impl Records {
         self.parsed_bytes -= oldest.bytes;
         self.by_key.pop_lru()
     }
+
+    fn take_unused_listing(&mut self) -> Option<(String, Listed)> {
+        let (_, oldest) = self.by_directory.peek_lru()?;
+        if self.names_bytes <= UNUSED_BYTES_MAX || self.sweeps < oldest.asked + LISTING_SWEEPS {
+            return None;
+        }
+        self.names_bytes -= oldest.bytes;
+        self.by_directory.pop_lru()
+    }
 }
 
 impl Doorkeeper {
@@ -193,6 +218,7 @@ impl Default for Records {
             parsed_bytes: 0,
             tick: 0,
             swept: 0,
+            sweeps: 0,
             doorkeeper: Doorkeeper::default(),
             names_bytes: 0,
             generation: 0,
@@ -203,17 +229,21 @@ impl Default for Records {
 /// Of all records: some 80,000 tokens.
 const PARSED_BYTES_MAX: usize = 128 << 20;
 
-/// So much is kept of records, whether they are in use or not.
+/// So much is kept of records, and as much of listings, whether they are in use or not.
 const UNUSED_BYTES_MAX: usize = 2 << 20;
 
 /// Of as many records that are asked for in turn, a third comes in with the second round; of a million, hardly any.
 const DOORKEEPER_PLACES: usize = 16_384;
 
-/// Of one, beside its name and what it holds.
-const PARSED_BYTES_MIN: usize = 256;
+/// Of a record or a listing, beside its name and what it holds.
+const ENTRY_BYTES_MIN: usize = 256;
 
 /// Of all directories: a million names of eight letters.
 const NAMES_BYTES_MAX: usize = 36 << 20;
+
+/// A listing outlasts so many unused. A million names take a second to list anew: who asks each minute
+/// shall find them.
+const LISTING_SWEEPS: u64 = 6;
 
 /// Most are empty or have few names.
 const DIRECTORIES_MAX: usize = 16_384;

@@ -35,7 +35,7 @@ fn full_cache_drops_what_was_asked_for_longest_ago() {
 
 /// Two are all that is kept unused.
 fn offer_half(cache: &RecordCache, number: usize, revision: u64) {
-    let stored_bytes = (UNUSED_BYTES_MAX / 2 - PARSED_BYTES_MIN - key(0).path().len()) / 2;
+    let stored_bytes = (UNUSED_BYTES_MAX / 2 - ENTRY_BYTES_MIN - key(0).path().len()) / 2;
     cache.insert(0, key(number), Revision(revision), Arc::new(()), stored_bytes);
 }
 
@@ -82,8 +82,9 @@ fn listings_are_kept_while_there_is_room() {
         cache.insert_listing(cache.generation(), directory, Arc::new(listing_of(names)));
     };
     let short = ["a", "b"];
-    let long = |bytes: usize| "a".repeat(bytes - listing_of(&[""]).bytes());
-    let rest = NAMES_BYTES_MAX - listing_of(&short).bytes();
+    let bytes_of = |names: &[&str]| ENTRY_BYTES_MIN + "a/".len() + listing_of(names).bytes();
+    let long = |bytes: usize| "a".repeat(bytes - bytes_of(&[""]));
+    let rest = NAMES_BYTES_MAX - bytes_of(&short);
     keep("a/", &short);
     assert_eq!(kept("a/"), Some(2));
     keep("b/", &[&long(NAMES_BYTES_MAX + 1)]);
@@ -103,4 +104,30 @@ fn listings_are_kept_while_there_is_room() {
         keep(&number.to_string(), &short);
     }
     assert_eq!((kept("0"), cache.lock().by_directory.len()), (None, DIRECTORIES_MAX));
+}
+
+#[test]
+fn listings_that_nobody_asks_for_go_after_some_sweeps_but_for_a_few() {
+    let cache = RecordCache::default();
+    let third = Arc::new(listing_of(&[&"a".repeat(UNUSED_BYTES_MAX / 3)]));
+    let all = ["a", "b", "c", "d", "e"];
+    let left_after = |sweeps| {
+        (0..sweeps).for_each(|_| cache.sweep());
+        all.into_iter().filter(|name| cache.lock().by_directory.contains(*name)).collect::<String>()
+    };
+    cache.sweep();
+    all.iter().for_each(|name| cache.insert_listing(0, name, third.clone()));
+    assert_eq!(left_after(LISTING_SWEEPS), "abcde");
+    drop(["a", "c", "d"].map(|name| cache.listing(name)));
+    assert_eq!(left_after(1), "acd");
+    assert_eq!(left_after(100), "cd");
+}
+
+#[test]
+fn long_names_of_empty_directories_count_against_the_bound() {
+    let cache = RecordCache::default();
+    for letter in ["a", "b", "c"] {
+        cache.insert_listing(0, &letter.repeat(NAMES_BYTES_MAX / 3), Arc::new(Listing::EMPTY));
+    }
+    assert_eq!(cache.lock().by_directory.len(), 2);
 }
