@@ -84,6 +84,14 @@ impl Pasts {
         self.current(now).filter(|past| past.facts.id == id)
     }
 
+    /// Drops one that has expired, with its keys and files, though nobody asks for it; else as
+    /// [`RecordCache::sweep`]. Blocks.
+    pub fn sweep(&self, now: Timestamp) {
+        if let Some(past) = self.current(now) {
+            past.cache.sweep();
+        }
+    }
+
     /// `false` where another was loaded first.
     pub fn load(&self, past: Past) -> bool {
         let mut held = self.lock();

@@ -15,7 +15,7 @@ use super::metrics::{register_listener, watch_leadership};
 use super::notify::{Life, Notify, tell};
 use super::reads::forget_reads;
 use super::signals::{Signals, Told};
-use super::sweeping::sweep_cache;
+use super::sweeping::sweep_caches;
 use super::{
     CertificateWatch, JoinTarget, Node, Pod, Tasks, count_usage, join_with_file, register,
     renew_certificate, retry_join, run_revoker, run_schedules, run_workers, settle_seals,
@@ -112,7 +112,7 @@ impl Running {
         tasks.spawn("restores", watch_restores(node.control.clone(), node.pipeline.clone()));
         tasks.spawn("schedules", run_schedules(node.control.clone(), node.pipeline.clone()));
         tasks.spawn("usage", count_usage(node.control.clone(), node.pipeline.clone()));
-        tasks.spawn("cache", sweep_cache(node.control.barrier.clone()));
+        tasks.spawn("cache", sweep_caches(node.control.clone()));
         tasks.spawn("cors", watch_cors(node.control.clone(), cors));
         entrance.open(node.service.clone());
         if let Some(reader) = node.service.reader.get() {

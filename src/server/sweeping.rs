@@ -1,17 +1,21 @@
-//! Records that are no longer in use leave memory.
+//! Records that are no longer in use leave memory, and so does a loaded snapshot whose time is over.
 
 use std::sync::Arc;
 use std::time::Duration;
 
-use crate::barrier::Barrier;
+use super::control::Control;
 
 /// Runs until dropped.
-pub(super) async fn sweep_cache(barrier: Arc<Barrier>) {
+pub(super) async fn sweep_caches(control: Arc<Control>) {
     loop {
         tokio::time::sleep(PAUSE).await;
-        let barrier = barrier.clone();
+        let (barrier, past, now) = (control.barrier.clone(), control.past.clone(), control.now());
+        let sweep = move || {
+            barrier.sweep_cache();
+            past.sweep(now);
+        };
         // It fails only with its runtime.
-        drop(tokio::task::spawn_blocking(move || barrier.sweep_cache()).await);
+        drop(tokio::task::spawn_blocking(sweep).await);
     }
 }
 
