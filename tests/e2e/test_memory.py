@@ -34,6 +34,9 @@ class Memory(Case):
         numbers = itertools.cycle([*range(SECRETS), *reversed(range(SECRETS))])
 
         def has_grown():
+            nonlocal before
+            # The last of the writes' memory may go only now.
+            before = min(before, megabytes(node))
             for number in itertools.islice(numbers, 20):
                 self.expect(node.read(f"kv/data/{number}"), 404)
             return megabytes(node) > before + 15
