@@ -23,7 +23,10 @@ pub(crate) async fn each_in_turn(turns: &[(&Target, &Load)], options: &Options) 
                 continue;
             }
             let before = target.processor_ticks();
-            result.add(offer(askers, options.time, options.rate).await);
+            tokio::select! {
+                round = offer(askers, options.time, options.rate) => result.add(round),
+                () = watch_memory(target, &mut result.kibibytes_max) => {}
+            }
             result.ticks += ticks_once_quiet(target).await - before;
         }
     }
@@ -32,6 +35,16 @@ pub(crate) async fn each_in_turn(turns: &[(&Target, &Load)], options: &Options) 
     }
     results
 }
+
+/// Never ends.
+async fn watch_memory(target: &Target, kibibytes_max: &mut Option<u64>) {
+    loop {
+        *kibibytes_max = target.anonymous_kibibytes().max(*kibibytes_max);
+        sleep(MEMORY_LOOK).await;
+    }
+}
+
+const MEMORY_LOOK: Duration = Duration::from_millis(250);
 
 /// What nodes have put off, such as a checkpoint, is part of their cost, and not of the next one's turn.
 async fn ticks_once_quiet(target: &Target) -> u64 {
@@ -90,6 +103,8 @@ pub(crate) struct Measured {
     pub(crate) failed: usize,
     /// Of all nodes' processors, in hundredths of a second.
     ticks: u64,
+    /// The most RssAnon that a node was seen to have.
+    pub(crate) kibibytes_max: Option<u64>,
 }
 
 impl Measured {

@@ -6,7 +6,8 @@ use crate::target::Target;
 
 pub(crate) fn head(targets: &[Target]) {
     println!("Requests a second; p50, p99 and p99.9 in milliseconds; microseconds of all nodes'");
-    println!("processors for one. After each peer: how many times its rate the first has.\n");
+    println!("processors for one; the most RssAnon that a node had meanwhile.");
+    println!("After each peer: how many times its rate the first has.\n");
     print!("| Work | Clients | Through |");
     for (number, target) in targets.iter().enumerate() {
         print!(" {} |{}", target.name(), if number == 0 { "" } else { " |" });
@@ -29,6 +30,9 @@ pub(crate) fn row(load: &Load, results: &[Measured]) {
             result.percentile(999),
             result.cost()
         );
+        if let Some(kibibytes) = result.kibibytes_max {
+            print!("; {:.0} MB", kibibytes as f64 * 1024.0 / 1e6);
+        }
         if result.failed > 0 {
             print!("; {} failed", result.failed);
         }

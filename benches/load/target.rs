@@ -101,6 +101,12 @@ impl Target {
         }
     }
 
+    /// RssAnon of the node that has most; of secrets servers alone.
+    pub(crate) fn anonymous_kibibytes(&self) -> Option<u64> {
+        let Self::Vault(cluster, _) = self else { return None };
+        cluster.nodes.iter().filter_map(|node| node.anonymous_kibibytes()).max()
+    }
+
     pub(crate) fn print_memory(&self) {
         if let Self::Vault(cluster, _) = self {
             for node in &cluster.nodes {

@@ -122,6 +122,11 @@ impl Node {
         lines.map(|line| line.replace('\t', " ")).collect::<Vec<_>>().join(", ")
     }
 
+    /// Its RssAnon.
+    pub(crate) fn anonymous_kibibytes(&self) -> Option<u64> {
+        self.memory().strip_prefix("RssAnon:")?.split_whitespace().next()?.parse().ok()
+    }
+
     /// Spent by the process so far, as Linux counts it.
     pub(crate) fn processor_ticks(&self) -> u64 {
         processor_ticks(self.id())
