@@ -1,4 +1,4 @@
-//! When a node makes its checkpoints: not when the others do, and early where it has time for that.
+//! When a node makes its checkpoints: large ones not when the others do, small ones while writes are few.
 
 use std::sync::Arc;
 use std::time::Duration;

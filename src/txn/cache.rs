@@ -28,7 +28,7 @@ struct Records {
     tick: u64,
     /// The tick of the last sweep.
     swept: u64,
-    /// How many there have been.
+    /// How many sweeps there have been: listings age by these, not by ticks.
     sweeps: u64,
     doorkeeper: Doorkeeper,
     by_directory: LruCache<String, Listed, RandomState>,
@@ -241,7 +241,7 @@ const ENTRY_BYTES_MIN: usize = 256;
 /// Of all directories: a million names of eight letters.
 const NAMES_BYTES_MAX: usize = 36 << 20;
 
-/// A listing outlasts so many unused. A million names take a second to list anew: who asks each minute
+/// A listing outlasts so many sweeps unused. A million names take a second to list anew: who asks each minute
 /// shall find them.
 const LISTING_SWEEPS: u64 = 6;
 
