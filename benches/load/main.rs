@@ -77,6 +77,9 @@ async fn main() {
     }
     targets.iter().for_each(Target::print_memory);
     println!();
+    // Else the system writes out what a build has left up to half a minute later, and the syncs of whoever
+    // has its turn then wait for tenths of a second.
+    rustix::fs::syncfs(std::fs::File::open(folder.path()).unwrap()).unwrap();
     let before = machine::State::now();
     if let Some(growth) = &options.growth {
         growth::measure(&mut targets, growth, &options).await;
