@@ -1,0 +1,29 @@
+use tokio::sync::watch;
+
+use super::*;
+use crate::barrier::{Keyring, Past, PastFacts};
+use crate::rng::SystemRng;
+use crate::store::MemoryState;
+
+#[tokio::test]
+async fn a_loaded_snapshot_that_nobody_asks_for_goes_when_its_time_is_over() {
+    let (loaded, expires) = (Timestamp(0), Timestamp(3));
+    let keyring = Arc::new(Keyring::generate(&SystemRng, loaded));
+    let kept = Arc::downgrade(&keyring);
+    let facts = PastFacts { id: "a".to_owned(), cluster: "b".to_owned(), loaded, expires };
+    let pasts = Arc::new(Pasts::default());
+    pasts.load(Past::new(facts, keyring, Arc::new(MemoryState::default()), Box::new(())));
+    let barrier = Arc::new(Barrier::new(Arc::new(SystemRng)));
+
+    // Before each sweep: whether the keys are there. Each comes a millisecond after the last.
+    let (looks, mut seen) = watch::channel(Vec::new());
+    let now = || {
+        looks.send_modify(|looks| looks.push(kept.strong_count() > 0));
+        Timestamp(looks.borrow().len() as u64)
+    };
+    tokio::select! {
+        () = sweep_every(Duration::ZERO, &barrier, &pasts, now) => {}
+        _ = seen.wait_for(|looks| looks.len() >= 4) => {}
+    }
+    assert_eq!(looks.borrow()[..4], [true, true, true, false]);
+}
