@@ -51,7 +51,7 @@ pub(crate) struct Load {
 impl Options {
     pub(crate) fn parse() -> Self {
         let mut options = Self {
-            works: WORKS.iter().collect(),
+            works: Vec::new(),
             clients: vec![1, 16, 64, 256],
             through: vec![Through::Active, Through::Standby, Through::All],
             time: Duration::from_secs(2),
@@ -75,6 +75,10 @@ impl Options {
         }
         if options.goals {
             options.works = crate::goals::works();
+        } else if options.works.is_empty() {
+            // Without growth it asks for the same secrets as `kv-read`.
+            let repeats = |work: &Work| work.name == "kv-read-any" && options.growth.is_none();
+            options.works = WORKS.iter().filter(|work| !repeats(work)).collect();
         }
         options
     }
