@@ -25,12 +25,27 @@ impl Timestamp {
         self.0 / 1000
     }
 
-    /// As in Vault's replies, such as `2026-11-24T07:51:00.123Z`.
+    /// As in Vault's replies, such as `2026-11-24T07:51:00.123000000Z`.
+    ///
+    /// Vault drops zeros at the end, but counts nanoseconds: so its times have a fraction, mostly of nine
+    /// digits, and a script may rely on that. Without the zeros one in a thousand of ours would have none.
     pub fn rfc3339(self) -> String {
-        OffsetDateTime::from_unix_timestamp_nanos(i128::from(self.0) * 1_000_000)
-            .ok()
-            .and_then(|time| time.format(&Rfc3339).ok())
-            .unwrap_or_else(|| "9999-12-31T23:59:59Z".into())
+        self.rfc3339_with(FRACTION_DIGITS_MAX)
+    }
+
+    /// Rounded down, where Vault has whole seconds: `2026-11-24T07:51:00Z`.
+    pub fn rfc3339_seconds(self) -> String {
+        self.rfc3339_with(0)
+    }
+
+    /// Rounded down to so many digits after the second, nine at most.
+    pub fn rfc3339_with(self, digits: usize) -> String {
+        rfc3339(i128::from(self.0) * 1_000_000, digits)
+    }
+
+    /// Rounded down and as Go prints it, which Vault's metrics have: `2026-11-24 07:51:00 +0000 UTC`.
+    pub fn go_seconds(self) -> String {
+        self.rfc3339_seconds().replace('T', " ").replace('Z', " +0000 UTC")
     }
 
     /// Reads RFC 3339; `None` where the text is not a time since 1970.
@@ -60,13 +75,28 @@ pub trait Clock: Send + Sync {
     }
 }
 
-/// As Go writes it, without zeros at the end: `2026-11-24T07:51:00.123456789Z`.
+/// As [`Timestamp::rfc3339`], of [`Clock::nanoseconds`].
 pub fn rfc3339_of_nanoseconds(nanoseconds: u64) -> String {
-    OffsetDateTime::from_unix_timestamp_nanos(i128::from(nanoseconds))
+    rfc3339(i128::from(nanoseconds), FRACTION_DIGITS_MAX)
+}
+
+fn rfc3339(nanoseconds: i128, digits: usize) -> String {
+    let mut text = OffsetDateTime::from_unix_timestamp_nanos(nanoseconds)
         .ok()
         .and_then(|time| time.format(&Rfc3339).ok())
-        .unwrap_or_else(|| "9999-12-31T23:59:59Z".into())
+        .unwrap_or_else(|| "9999-12-31T23:59:59Z".into());
+    // The zone goes, and comes back after the fraction.
+    text.pop();
+    text.push_str(ZEROS.get(text.len()..).unwrap_or_default());
+    text.truncate(if digits == 0 { POINT } else { POINT + 1 + digits.min(FRACTION_DIGITS_MAX) });
+    text.push('Z');
+    text
 }
+
+const FRACTION_DIGITS_MAX: usize = 9;
+const ZEROS: &str = "0000-00-00T00:00:00.000000000";
+/// Where it stands in a time.
+const POINT: usize = ZEROS.len() - FRACTION_DIGITS_MAX - 1;
 
 /// The operating system's wall clock.
 pub struct SystemClock;
@@ -84,3 +114,6 @@ impl Clock for SystemClock {
         u64::try_from(since.as_nanos()).unwrap_or(u64::MAX)
     }
 }
+
+#[cfg(test)]
+mod tests;

@@ -16,7 +16,6 @@ use x509_parser::prelude::{FromDer as _, X509Certificate};
 use super::hash::{Hashed, Hasher};
 use super::options::Shape;
 use super::{PolicyResults, Record, Side};
-use crate::clock::Timestamp;
 use crate::crypto::sha256;
 use crate::mount::{MountEntry, Table};
 use crate::request::{Auth, Body, Caller, Error, Reply, Request, WrapInfo};
@@ -195,8 +194,7 @@ impl Entry<'_> {
         if facts.ttl > 0 {
             auth.serialize_entry("token_ttl", &facts.ttl)?;
         }
-        let issued = Timestamp::from_seconds(facts.issued.seconds());
-        auth.serialize_entry("token_issue_time", &issued.rfc3339())
+        auth.serialize_entry("token_issue_time", &facts.issued.rfc3339_seconds())
     }
 
     fn new_auth<M: SerializeMap>(&self, new: &Auth, auth: &mut M) -> Result<(), M::Error> {

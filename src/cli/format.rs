@@ -251,6 +251,9 @@ fn wrap_field(wrap: &WrapBlock, name: &str) -> Option<Value> {
 /// RFC 3339 as Go prints a time: `2026-11-24 08:05:24.5 +0000 UTC`.
 fn go_time(rfc3339: &str) -> String {
     match rfc3339.strip_suffix('Z').and_then(|time| time.split_once('T')) {
+        Some((date, time)) if time.contains('.') => {
+            format!("{date} {} +0000 UTC", time.trim_end_matches('0').trim_end_matches('.'))
+        }
         Some((date, time)) => format!("{date} {time} +0000 UTC"),
         None => rfc3339.to_owned(),
     }

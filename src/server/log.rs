@@ -212,7 +212,7 @@ impl Log {
         let level = event.metadata().level();
         let target = event.metadata().target();
         let logger = target.strip_prefix("strongroom::").unwrap_or(target).replace("::", ".");
-        let time = SystemClock.now().rfc3339();
+        let now = SystemClock.now();
         for watcher in &mut state.watchers {
             if level_filter(watcher.level) < *level {
                 continue;
@@ -224,8 +224,8 @@ impl Log {
                 }
             }
             let line = match watcher.format {
-                LogFormat::Standard => told.standard(&time, *level, &logger),
-                LogFormat::Json => told.json(&time, *level, &logger),
+                LogFormat::Standard => told.standard(&now.rfc3339_with(3), *level, &logger),
+                LogFormat::Json => told.json(&now.rfc3339_with(6), *level, &logger),
             };
             if watcher.lines.try_send(line.into()).is_err() {
                 watcher.lost += 1;

@@ -35,7 +35,7 @@ impl Renewal {
         let (begin, end) = validity(&issued.certificate).map_err(Error::internal)?;
         if (now < begin || end <= now) && self.warned != Some(end) {
             // Nodes do not judge each other's dates: a cluster that was off must be able to meet.
-            let (from, until) = (begin.rfc3339(), end.rfc3339());
+            let (from, until) = (begin.rfc3339_seconds(), end.rfc3339_seconds());
             tracing::warn!(from, until, "this node's certificate is out of date and used on");
             self.warned = Some(end);
         }

@@ -324,7 +324,7 @@ fn check_time(time: Timestamp, now: Timestamp) -> Result<(), Error> {
     Err(Error::BadRequest(format!(
         "the snapshot cannot be restored: it is of {}, which is yet to come: set this node's clock, or take \
          an older snapshot where the other cluster's clock was wrong",
-        time.rfc3339()
+        time.rfc3339_seconds()
     )))
 }
 

@@ -234,7 +234,7 @@ impl Walk<'_> {
         if expires.0 < now.0.saturating_add(interval.saturating_mul(lease_intervals)) {
             let nearest = expires.0.saturating_add(interval / 2) / interval * interval;
             let namespace = if lease_namespaces { namespace } else { "" };
-            counted.expiration.add(namespace, &as_go(Timestamp(nearest)), 1);
+            counted.expiration.add(namespace, &Timestamp(nearest).go_seconds(), 1);
         }
     }
 
@@ -339,13 +339,6 @@ impl Walk<'_> {
         tokio::time::sleep(begun.elapsed() * RESTS).await;
         outcome
     }
-}
-
-/// As Go writes times, which is how Vault labels them.
-fn as_go(time: Timestamp) -> String {
-    let text = time.rfc3339();
-    let (date, time) = text.split_once('T').unwrap_or_default();
-    format!("{date} {} +0000 UTC", time.trim_end_matches('Z'))
 }
 
 /// The method of tokens whose mount is gone.

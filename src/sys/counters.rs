@@ -81,8 +81,8 @@ async fn activity(call: &mut Call<'_, Node>, input: Period) -> Result<Reply, Err
         return Err(Error::bad_request("`start_time` is later than `end_time`"));
     }
     Reply::of(&json!({
-        "start_time": start.rfc3339(),
-        "end_time": end.rfc3339(),
+        "start_time": start.rfc3339_seconds(),
+        "end_time": end.rfc3339_seconds(),
         "by_namespace": [],
         "months": [],
         "total": nobody(),

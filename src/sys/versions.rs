@@ -57,7 +57,7 @@ async fn history(call: &mut Call<'_, Node>, _: NoParams) -> Result<Reply, Error>
             let detail = json!({
                 "build_date": known.build_date,
                 "previous_version": known.previous,
-                "timestamp_installed": known.installed.rfc3339(),
+                "timestamp_installed": known.installed.rfc3339_seconds(),
             });
             (known.version.clone(), detail)
         })

@@ -81,7 +81,7 @@ pub(super) fn json(
         }
     }
     json!({
-        "Timestamp": now.rfc3339(),
+        "Timestamp": now.go_seconds(),
         "Gauges": gauges,
         "Points": [],
         "Counters": counters,

@@ -190,7 +190,9 @@ LONG_AND_DRAWN = [
 ]
 
 VOLATILE = [
-    (r"\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d(\.\d+)?(Z|[+-]\d\d:\d\d)", "<time>"),
+    # Who parses by a fixed pattern must find a fraction where they have one, and none elsewhere.
+    (r"\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d\.\d+(Z|[+-]\d\d:\d\d)", "<time>"),
+    (r"\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d(Z|[+-]\d\d:\d\d)", "<time in seconds>"),
     (UUID, "<uuid>"),
     (r"\b127\.0\.0\.1:\d\d+", "127.0.0.1:<port>"),
     # Keys: encrypted ones, shares, both also in hexadecimal.

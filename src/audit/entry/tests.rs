@@ -5,6 +5,7 @@ use bytes::Bytes;
 
 use super::*;
 use crate::audit_log::Style;
+use crate::clock::Timestamp;
 use crate::mount::MountConfig;
 use crate::request::{Lease, Operation, RawBody, Request, TokenFacts};
 use crate::secret::Secret;

@@ -177,7 +177,7 @@ async fn read(call: &mut Call<'_>, input: Name) -> Result<Reply, Error> {
             serials.insert(number.to_string(), json!({}));
         }
     }
-    let published = json!({"url": list.url, "valid_until": list.valid_until.rfc3339()});
+    let published = json!({"url": list.url, "valid_until": list.valid_until.rfc3339_seconds()});
     let cdp = if list.url.is_empty() { Value::Null } else { published };
     Reply::of(&json!({"cdp": cdp, "serials": serials}))
 }

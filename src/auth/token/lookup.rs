@@ -5,6 +5,7 @@ use serde_json::{Map, Value};
 use super::home;
 use super::store::TokenStore;
 use super::{Named, by_accessor, by_token, listed, own};
+use crate::clock::Timestamp;
 use crate::framework::{Call, NoParams, Route};
 use crate::identity::IdentityStore;
 use crate::namespace::Own;
@@ -76,6 +77,9 @@ fn describe(call: &mut Call<'_>, found: &Named) -> Result<Reply, Error> {
         }
         Own::of(core)
     })?;
+    // Vault's batch tokens know only seconds.
+    let is_batch = entry.token_type == TokenType::Batch;
+    let time = if is_batch { Timestamp::rfc3339_seconds } else { Timestamp::rfc3339 };
     let mut data = Map::new();
     let mut add = |name: &str, value: Value| data.insert(name.to_owned(), value);
     add("accessor", entry.accessor.clone().into());
@@ -86,7 +90,7 @@ fn describe(call: &mut Call<'_>, found: &Named) -> Result<Reply, Error> {
     add("creation_ttl", entry.ttl.into());
     add("display_name", entry.display_name.clone().into());
     add("entity_id", entry.entity_id.clone().into());
-    add("expire_time", entry.expires.map_or(Value::Null, |expires| expires.rfc3339().into()));
+    add("expire_time", entry.expires.map_or(Value::Null, |expires| time(expires).into()));
     add("explicit_max_ttl", entry.explicit_max_ttl.into());
     if !of_identity.is_empty() || !elsewhere.is_empty() {
         add("external_namespace_policies", Value::Object(elsewhere));
@@ -96,7 +100,7 @@ fn describe(call: &mut Call<'_>, found: &Named) -> Result<Reply, Error> {
     // As in Vault: the first root token has no lease, so nothing is said of one.
     let is_leased = entry.path != FIRST_ROOT_PATH;
     if is_leased {
-        add("issue_time", entry.created.rfc3339().into());
+        add("issue_time", time(entry.created).into());
     }
     if let Some(renewal) = entry.last_renewal {
         add("last_renewal", renewal.rfc3339().into());
@@ -122,7 +126,7 @@ fn describe(call: &mut Call<'_>, found: &Named) -> Result<Reply, Error> {
         add("role", entry.role.clone().into());
     }
     add("ttl", entry.ttl_left(now).into());
-    let name = if entry.token_type == TokenType::Batch { "batch" } else { "service" };
+    let name = if is_batch { "batch" } else { "service" };
     add("type", name.into());
     Ok(Reply::data(data))
 }

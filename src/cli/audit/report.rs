@@ -55,7 +55,7 @@ pub(in crate::cli) fn run(session: &mut Session<'_, '_>, args: &Args) -> Result<
     lines::each(&args.files, session.io, |_, _, line| report.line(line))?;
     let text = match session.format {
         Format::Csv => report.csv(),
-        Format::Html => report.html(&now.rfc3339()),
+        Format::Html => report.html(&now.rfc3339_seconds()),
         Format::Json => report.json().map_err(|error| Failure::local(error.to_string()))?,
         Format::Table => table::with_header(&report.table()),
         Format::Pretty | Format::Raw | Format::Yaml => {

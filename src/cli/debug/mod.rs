@@ -99,7 +99,7 @@ pub(super) async fn run(session: &mut Session<'_, '_>, args: &Args) -> Result<()
     session.refuse_raw()?;
     let plan = Plan::of(args)?;
     let client = session.client()?;
-    let begun = SystemClock.now().rfc3339();
+    let begun = SystemClock.now().rfc3339_seconds();
     let health = health(&client).await?;
     let bundle = Bundle::new(args.output.clone(), &begun, args.compress)?;
     let shown = |key: &str| health.get(key).and_then(Value::as_str).unwrap_or_default().to_owned();

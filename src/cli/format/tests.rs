@@ -57,7 +57,7 @@ fn a_token_shows_its_policies_and_metadata() {
 #[test]
 fn a_wrapped_reply_shows_its_token() {
     let body = r#"{"wrap_info":{"token":"hvs.w","accessor":"a","ttl":60,
-        "creation_time":"2026-11-24T08:05:24.5Z","creation_path":"p","wrapped_accessor":""}}"#;
+        "creation_time":"2026-11-24T08:05:24.500000000Z","creation_path":"p","wrapped_accessor":""}}"#;
     assert_eq!(
         table_of(body),
         "Key                              Value\n\

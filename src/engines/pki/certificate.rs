@@ -106,8 +106,8 @@ pub(super) fn validity(
                 return Err(Error::BadRequest(format!(
                     "cannot satisfy request, as TTL would result in notAfter of {} that is beyond \
                      the expiration of the CA certificate at {}",
-                    validity.not_after.rfc3339(),
-                    end.rfc3339()
+                    validity.not_after.rfc3339_seconds(),
+                    end.rfc3339_seconds()
                 )));
             }
         }

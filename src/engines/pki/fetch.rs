@@ -177,7 +177,8 @@ fn details(der: &[u8]) -> Option<Value> {
         .collect();
     let (kind, bits) = sans::key_type(certificate.public_key().raw).unwrap_or(("unknown", 0));
     let time = |time: ASN1Time| {
-        Timestamp::from_seconds(u64::try_from(time.timestamp()).unwrap_or_default()).rfc3339()
+        Timestamp::from_seconds(u64::try_from(time.timestamp()).unwrap_or_default())
+            .rfc3339_seconds()
     };
     Some(json!({
         "common_name": common_name.and_then(|name| name.as_str().ok()).unwrap_or_default(),

@@ -3,7 +3,7 @@ use super::*;
 fn after(schedule: &str, moment: &str) -> String {
     let moment = Timestamp::parse_rfc3339(moment).unwrap();
     match Schedule::parse(schedule) {
-        Ok(schedule) => schedule.after(moment).unwrap().rfc3339(),
+        Ok(schedule) => schedule.after(moment).unwrap().rfc3339_seconds(),
         Err(error) => format!("! {error}"),
     }
 }

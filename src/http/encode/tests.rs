@@ -103,7 +103,7 @@ fn a_wrapped_answer_shows_the_wrapping_alone() {
         text(&encoded),
         "{\"request_id\":\"\",\"lease_id\":\"\",\"renewable\":false,\"lease_duration\":0,\
          \"data\":null,\"wrap_info\":{\"token\":\"hvs.w\",\"accessor\":\"acc\",\"ttl\":60,\
-         \"creation_time\":\"1970-01-01T00:00:00Z\",\"creation_path\":\"a/b\"},\
+         \"creation_time\":\"1970-01-01T00:00:00.000000000Z\",\"creation_path\":\"a/b\"},\
          \"warnings\":null,\"auth\":null,\"mount_type\":\"kv\"}\n",
     );
     let wrapping = WrapInfo { wrapped_accessor: Some("inner".to_owned()), ..wrapping };

@@ -95,5 +95,5 @@ fn of_too_many_series_the_highest_are_kept() {
 
 #[test]
 fn times_are_labelled_as_vault_labels_them() {
-    assert_eq!(as_go(Timestamp(1_704_459_600_000)), "2024-01-05 13:00:00 +0000 UTC");
+    assert_eq!(Timestamp(1_704_459_600_000).go_seconds(), "2024-01-05 13:00:00 +0000 UTC");
 }

@@ -23,7 +23,7 @@ fn settings_are_written_patched_and_told() {
     server.write("kv/metadata/m", &settings).unwrap();
     assert_eq!(
         told(&server),
-        r#"200 {"cas_required":true,"created_time":"2023-11-14T22:13:20Z","current_version":0,"custom_metadata":{"k":"v","n":"5","t":"1"},"delete_version_after":"1h30m0s","max_versions":3,"oldest_version":0,"updated_time":"2023-11-14T22:13:20Z","versions":{}}"#
+        r#"200 {"cas_required":true,"created_time":"2023-11-14T22:13:20.000000000Z","current_version":0,"custom_metadata":{"k":"v","n":"5","t":"1"},"delete_version_after":"1h30m0s","max_versions":3,"oldest_version":0,"updated_time":"2023-11-14T22:13:20.000000000Z","versions":{}}"#
     );
     server.set_time(1);
     let cas = json!({"data": {}, "options": {"cas": 0}});
@@ -34,7 +34,7 @@ fn settings_are_written_patched_and_told() {
     assert_eq!(send(&server, Patch, "kv/metadata/m", &patch), "204");
     assert_eq!(
         told(&server),
-        r#"200 {"cas_required":true,"created_time":"2023-11-14T22:13:20Z","current_version":1,"custom_metadata":{"n":"5","q":"w","t":"1"},"delete_version_after":"1h30m0s","max_versions":4,"oldest_version":0,"updated_time":"2023-11-14T22:13:22Z","versions":{"1":{"created_time":"2023-11-14T22:13:21Z","deletion_time":"2023-11-14T23:43:21Z","destroyed":false}}}"#
+        r#"200 {"cas_required":true,"created_time":"2023-11-14T22:13:20.000000000Z","current_version":1,"custom_metadata":{"n":"5","q":"w","t":"1"},"delete_version_after":"1h30m0s","max_versions":4,"oldest_version":0,"updated_time":"2023-11-14T22:13:22.000000000Z","versions":{"1":{"created_time":"2023-11-14T22:13:21.000000000Z","deletion_time":"2023-11-14T23:43:21.000000000Z","destroyed":false}}}"#
     );
     // A write replaces all custom metadata, and leaves what it does not name.
     server.write("kv/metadata/m", &json!({"custom_metadata": {"only": "one"}})).unwrap();
@@ -168,7 +168,7 @@ fn upgraded() -> Server {
 #[test]
 fn upgraded_mount_shows_each_secret_as_its_first_version() {
     let server = upgraded();
-    let first = r#"{"created_time":"2023-11-14T22:14:20Z","custom_metadata":null,"deletion_time":"","destroyed":false,"version":1}"#;
+    let first = r#"{"created_time":"2023-11-14T22:14:20.000000000Z","custom_metadata":null,"deletion_time":"","destroyed":false,"version":1}"#;
     let read = format!(r#"200 {{"data":{{"v":1}},"metadata":{first}}}"#);
     assert_eq!(line(server.read("kv/data/a")), read);
     assert_eq!(line(server.list("kv/metadata/")), r#"200 {"keys":["a","a/","c"]}"#);

@@ -67,7 +67,10 @@ fn deleted_secret_comes_back_whole_within_the_window() {
     assert_eq!(line(server.list("kv/metadata/")), "204");
     assert_eq!(ask(List, "metadata/"), r#"200 {"keys":["app/"]}"#);
     assert_eq!(ask(List, "metadata/app/"), r#"200 {"keys":["a"]}"#);
-    assert!(ask(Read, "metadata/app/a").contains(r#""recycled_until":"2023-11-14T23:13:20Z""#));
+    assert!(
+        ask(Read, "metadata/app/a")
+            .contains(r#""recycled_until":"2023-11-14T23:13:20.000000000Z""#)
+    );
     // Another one at its path is not overwritten, and is deleted beside it.
     write(&server, "app/a", 3);
     let told = line(server.write("kv/undelete/app/a", &recycled));

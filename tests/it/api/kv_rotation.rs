@@ -46,8 +46,8 @@ fn values_are_made_anew_by_a_period_once_each_and_earlier_versions_stay() {
     work(&server, 3 * 3600);
     assert_eq!(password(&server, "app/db").1, 3, "what was missed meanwhile is not made up for");
     let told = data(server.read("sys/kv/rotation/kv/app/db").unwrap());
-    assert_eq!(told["last_rotation_time"], "2023-11-15T01:13:20Z");
-    assert_eq!(told["next_rotation_time"], "2023-11-15T02:13:20Z");
+    assert_eq!(told["last_rotation_time"], "2023-11-15T01:13:20.000000000Z");
+    assert_eq!(told["next_rotation_time"], "2023-11-15T02:13:20.000000000Z");
     server.delete("sys/kv/rotation/kv/app/db").unwrap();
     work(&server, 9 * 3600);
     assert_eq!(password(&server, "app/db").1, 3);
@@ -65,7 +65,7 @@ fn schedule_with_a_window_leaves_out_what_is_too_late() {
     work(&server, 3 * 3600);
     assert_eq!(password(&server, "app/db").1, 1);
     let told = data(server.read("sys/kv/rotation/kv/app/db").unwrap());
-    assert_eq!(told["next_rotation_time"], "2023-11-15T23:00:00Z");
+    assert_eq!(told["next_rotation_time"], "2023-11-15T23:00:00.000000000Z");
     assert!(told["last_failure"].as_str().unwrap().contains("window"), "{told:?}");
     work(&server, 25 * 3600);
     assert_eq!(password(&server, "app/db").1, 2);

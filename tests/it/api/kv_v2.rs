@@ -17,7 +17,7 @@ fn run(server: &Server, rows: &[(Operation, &str, &str, &str)]) {
     for (operation, path, body, answer) in rows {
         let params: Value = serde_json::from_str(body).unwrap_or_default();
         let outcome = server.send(*operation, &format!("kv/{path}"), &params, &server.root);
-        let got = line(outcome).replace("2023-11-14T22:13:", "@").replace("Z\"", "\"");
+        let got = line(outcome).replace("2023-11-14T22:13:", "@").replace(".000000000Z\"", "\"");
         assert_eq!(got, *answer, "{operation:?} {path} {body}");
     }
 }
@@ -334,10 +334,10 @@ fn versions_delete_themselves() {
     };
     for (mount, secret, deletion) in [
         (json!("0s"), json!(0), ""),
-        (json!("0s"), json!("10s"), "13:30Z"),
-        (json!(20), json!(0), "13:40Z"),
-        (json!(20), json!("10"), "13:30Z"),
-        (json!(20), json!("1m"), "13:40Z"),
+        (json!("0s"), json!("10s"), "13:30.000000000Z"),
+        (json!(20), json!(0), "13:40.000000000Z"),
+        (json!(20), json!("10"), "13:30.000000000Z"),
+        (json!(20), json!("1m"), "13:40.000000000Z"),
         (json!("-1s"), json!("10s"), ""),
     ] {
         server.write("kv/config", &json!({ "delete_version_after": mount })).unwrap();
@@ -345,7 +345,7 @@ fn versions_delete_themselves() {
         assert_eq!(write("a"), deletion, "mount {mount}, secret {secret}");
     }
     server.write("kv/config", &json!({"delete_version_after": "5s"})).unwrap();
-    assert_eq!(write("b"), "13:25Z");
+    assert_eq!(write("b"), "13:25.000000000Z");
     server.set_time(4);
     assert!(line(server.read("kv/data/b")).starts_with("200 {\"data\":{\"a\":1},"));
     server.set_time(5);
@@ -354,7 +354,7 @@ fn versions_delete_themselves() {
     // Restored, it has as long again.
     server.write("kv/undelete/b", &json!({"versions": 1})).unwrap();
     let metadata = data(server.read("kv/metadata/b").unwrap());
-    assert_eq!(metadata["versions"]["1"]["deletion_time"], "2023-11-14T22:13:30Z");
+    assert_eq!(metadata["versions"]["1"]["deletion_time"], "2023-11-14T22:13:30.000000000Z");
     assert!(line(server.read("kv/data/b")).starts_with("200 "));
     // One that will delete itself can be deleted before.
     server.delete("kv/data/b").unwrap();

@@ -332,9 +332,9 @@ fn secret_ids_are_found_and_ended_by_themselves_and_by_accessor() {
     assert_eq!(by_id, by_accessor);
     let expected = json!({
         "cidr_list": ["192.0.2.1/32"],
-        "creation_time": "2023-11-14T22:13:20Z",
-        "expiration_time": "2023-11-14T22:23:20Z",
-        "last_updated_time": "2023-11-14T22:13:20Z",
+        "creation_time": "2023-11-14T22:13:20.000000000Z",
+        "expiration_time": "2023-11-14T22:23:20.000000000Z",
+        "last_updated_time": "2023-11-14T22:13:20.000000000Z",
         "metadata": {"a": "b"},
         "secret_id_accessor": made["secret_id_accessor"],
         "secret_id_num_uses": 0,

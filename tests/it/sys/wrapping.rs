@@ -168,7 +168,7 @@ fn lookup_tells_when_and_by_what_and_costs_no_use() {
         let reply = server.send(operation, "sys/wrapping/lookup", &params, token);
         let expected = json!({
             "creation_path": "sys/mounts",
-            "creation_time": "2023-11-14T22:13:20Z",
+            "creation_time": "2023-11-14T22:13:20.000000000Z",
             "creation_ttl": 90,
         });
         assert_eq!(Value::Object(data(reply.unwrap())), expected, "{operation:?} {params}");

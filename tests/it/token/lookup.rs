@@ -26,8 +26,8 @@ fn fields_are_those_of_vault() {
         ("creation_ttl", json!(2_764_800)),
         ("display_name", json!("token-foo-bar-")),
         ("id", json!(token)),
-        ("issue_time", json!("2023-11-14T22:13:20Z")),
-        ("expire_time", json!("2023-12-16T22:13:20Z")),
+        ("issue_time", json!("2023-11-14T22:13:20.000000000Z")),
+        ("expire_time", json!("2023-12-16T22:13:20.000000000Z")),
         ("orphan", json!(false)),
         ("path", json!("auth/token/create")),
         ("type", json!("service")),
@@ -43,7 +43,7 @@ fn fields_are_those_of_vault() {
     server.set_time(20);
     let seen = lookup(&server, &token);
     for (name, value) in [
-        ("last_renewal", json!("2023-11-14T22:13:30Z")),
+        ("last_renewal", json!("2023-11-14T22:13:30.000000000Z")),
         ("last_renewal_time", json!(1_700_000_010)),
         ("meta", json!({"a": "b"})),
         ("num_uses", json!(9)),

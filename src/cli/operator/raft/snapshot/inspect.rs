@@ -20,7 +20,7 @@ pub(in crate::cli) struct Args {
 
 pub(in crate::cli) fn run(session: &mut Session<'_, '_>, args: &Args) -> Result<(), Failure> {
     let meta = archive::unpack(&args.file, io::sink())?.meta;
-    let time = Timestamp(meta.time).rfc3339();
+    let time = Timestamp(meta.time).rfc3339_seconds();
     let rows = [
         ("ID", json!(meta.id)),
         ("Size", json!(meta.size)),
