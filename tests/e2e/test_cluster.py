@@ -436,7 +436,10 @@ class ThreeNodes(Case):
         with concurrent.futures.ThreadPoolExecutor(4) as pool:
             writers = [pool.submit(write_one_path, str(number)) for number in range(4)]
             try:
-                self.under_load(fronts, self.cluster.active().process.kill)
+                killed = self.cluster.active()
+                self.under_load(fronts, killed.process.kill)
+                # Without it no majority is left while the next one starts. Sealed, it votes and serves nobody.
+                self.under_load(fronts, killed.start)
                 self.under_load(fronts, self.restart_sealed)
             finally:
                 stop.set()
@@ -445,7 +448,7 @@ class ThreeNodes(Case):
 
     def restart_sealed(self):
         """As its service does: sooner than a proxy notices, which asks it for its health now and then."""
-        [node, *_] = self.cluster.standbys()
+        [node] = [node for node in self.cluster.standbys() if not node.is_sealed()]
         node.process.kill()
         node.start()
 
