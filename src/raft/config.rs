@@ -38,11 +38,21 @@ impl Timing {
         Self { heartbeat, election_min, election_max }
     }
 
+    /// A node that has heard of no other for so long is cut off. Followers of a silent leader first speak
+    /// to each other after its lease and an election timeout, each up to `election_max`: the third is for
+    /// raft's next tick, and for them to connect.
+    pub fn isolated_after(&self) -> Duration {
+        (self.election_max * 3).max(ISOLATED_MIN)
+    }
+
     /// After so long without a leader, a node that is no candidate stands all the same.
     pub fn caretaker_after(&self) -> Duration {
         self.election_max * 4
     }
 }
+
+/// Nodes on busy cores are silent for some time, too.
+const ISOLATED_MIN: Duration = Duration::from_secs(1);
 
 impl Default for Timing {
     fn default() -> Self {

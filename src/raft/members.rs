@@ -138,8 +138,7 @@ impl RaftLog {
     pub fn is_isolated(&self) -> bool {
         let heard = self.statuses.since_contact();
         let heard = if self.is_leader() { heard } else { heard.min(self.since_leader()) };
-        let longest = (self.options.timing.election_max * 2).max(ISOLATED_MIN);
-        if heard < longest {
+        if heard < self.options.timing.isolated_after() {
             return false;
         }
         let metrics = self.raft.server_metrics().borrow_watched().clone();
@@ -466,9 +465,6 @@ fn ablest(members: &[Member], (own, committed): (u64, u64), recent: Duration) ->
     let able = members.iter().filter(is_able);
     able.max_by_key(|member| (member.matched, member.id)).map(|member| member.id)
 }
-
-/// Nodes on busy cores are silent for some time, too.
-const ISOLATED_MIN: Duration = Duration::from_secs(1);
 
 #[cfg(test)]
 mod tests;

@@ -69,7 +69,7 @@ fn needless_election(effect: &Effect, timing: &Timing) -> Option<String> {
 /// A proxy does not know at once which node is cut off. That sees it after a while, and lets go of its
 /// clients' requests a second later: the proxy asks another then.
 fn held_max(timing: &Timing) -> Duration {
-    timing.election_max * 2 + Duration::from_secs(4)
+    timing.isolated_after() + Duration::from_millis(3600)
 }
 
 /// How many of the machine's longest stalls may come one after the other while one node waits for

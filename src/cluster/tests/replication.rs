@@ -28,6 +28,27 @@ async fn writes_reach_every_node_and_survive_the_leader() {
     assert!(matches!(elsewhere, Err(LogError::NotLeader)));
 }
 
+/// Both have drawn the longest timeout, and so hear of each other as late as can be.
+#[tokio::test(flavor = "multi_thread", worker_threads = 1)]
+async fn followers_of_a_silent_leader_do_not_take_themselves_for_isolated() {
+    let wan = Timing::new(Profile::Wan, 1);
+    let timing = Timing { election_min: wan.election_max - Duration::from_millis(1), ..wan };
+    let world = World::of(&["a", "b", "c"], Options { timing, ..options() }).await;
+    world.put(1, b"one").await;
+    let [a, b, c] = ["a", "b", "c"].map(|name| &world.node(name).raft);
+    world.cut("a", true);
+    let watched = async {
+        while a.since_quorum() < timing.isolated_after() && !b.is_leader() && !c.is_leader() {
+            assert!(!b.is_isolated() && !c.is_isolated(), "after {:?}", b.since_leader());
+            tokio::time::sleep(Duration::from_millis(1)).await;
+        }
+        while !a.is_isolated() {
+            tokio::time::sleep(timing.heartbeat).await;
+        }
+    };
+    within(watched, "the one that is cut off knows it").await;
+}
+
 /// Raft names the last leader until another is elected: for ever, to a node that is cut off.
 #[tokio::test(flavor = "multi_thread", worker_threads = 1)]
 async fn node_that_is_cut_off_knows_no_leader_until_it_hears_one() {
