@@ -48,6 +48,8 @@ const MEMORY_LOOK: Duration = Duration::from_millis(250);
 
 /// What nodes have put off, such as a checkpoint, is part of their cost, and not of the next one's turn.
 async fn ticks_once_quiet(target: &Target) -> u64 {
+    // Until a node has seen that the load is over, its checkpoint goes so slowly that it would seem quiet.
+    sleep(QUIET_LOOK).await;
     let mut ticks = target.processor_ticks();
     for _ in 0..QUIET_LOOKS_MAX {
         sleep(QUIET_LOOK).await;

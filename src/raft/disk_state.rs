@@ -90,7 +90,7 @@ impl StateStore for DiskStateStore {
     }
 
     fn checkpoint(&self) -> io::Result<()> {
-        self.state.checkpoint().map(drop).map_err(io::Error::other)
+        self.state.checkpoint_unhurried().map(drop).map_err(io::Error::other)
     }
 
     fn bytes(&self) -> io::Result<u64> {

@@ -43,7 +43,7 @@ pub(super) fn watch_load(
             let due = load.look(state.overlay_bytes(), has_room);
             if due.checkpoint {
                 // One that fails tells that itself.
-                drop(tokio::task::spawn_blocking(move || state.checkpoint()).await);
+                drop(tokio::task::spawn_blocking(move || state.checkpoint_unhurried()).await);
             }
             if due.memory {
                 allocator::give_back(&runtimes);

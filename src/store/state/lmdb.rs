@@ -116,8 +116,8 @@ fn failed(error: heed::Error) -> Error {
 }
 
 const FILE: &str = "data.mdb";
-/// With a page for each, 1 MiB.
-const WRITE_BACK_CHANGES: usize = 256;
+/// With a page for each, as many as LMDB writes ahead at once.
+const WRITE_BACK_CHANGES: usize = 64;
 /// Every thread that reads takes one for the time of a look-up, every snapshot until it is done.
 const READERS_MAX: u32 = 2048;
 /// The map's size is a multiple of every page size there is.

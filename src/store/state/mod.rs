@@ -13,6 +13,7 @@ mod restore;
 #[cfg(feature = "sled")]
 mod sled;
 mod snapshot;
+mod spread;
 mod table;
 mod view;
 mod walk;
@@ -26,12 +27,15 @@ use std::path::Path;
 use std::sync::{Arc, Condvar, Mutex, MutexGuard, PoisonError, RwLock, RwLockReadGuard};
 use std::sync::{RwLockWriteGuard, atomic::AtomicBool, atomic::Ordering};
 use std::thread::JoinHandle;
+use std::time::Duration;
 
 use bytes::Bytes;
+use tokio::time::Instant;
 
 use self::overlay::{Layer, Overlay};
 use self::place::Place;
-use self::table::{Mark, RawKey};
+use self::spread::Spread;
+use self::table::{BYTES_EACH, Mark, RawKey};
 use super::apply::{Effects, apply};
 use super::{EntryId, Error, Watermark};
 use crate::clock::Timestamp;
@@ -221,6 +225,14 @@ impl State {
         self.0.shared.checkpoint()
     }
 
+    /// As [`Self::checkpoint`], for housekeeping: it may take seconds longer, and holds up writes less.
+    ///
+    /// # Errors
+    /// As for [`Self::checkpoint`].
+    pub fn checkpoint_unhurried(&self) -> Result<Option<EntryId>, Error> {
+        self.0.shared.checkpoint_unhurried()
+    }
+
     /// Makes a checkpoint, then a file of it, for whoever reads it now: it may be cut after a crash.
     /// Blocks neither `apply` nor reads.
     ///
@@ -291,8 +303,19 @@ struct Shared {
 struct Control {
     /// Somebody waits for a checkpoint of what is applied.
     wanted: bool,
+    /// How many of [`Hurry`] there are.
+    hurrying: usize,
     closing: bool,
     failure: Option<Error>,
+}
+
+/// While there is one, checkpoints make no pauses.
+struct Hurry<'s>(&'s Shared);
+
+impl Drop for Hurry<'_> {
+    fn drop(&mut self) {
+        self.0.control().hurrying -= 1;
+    }
 }
 
 impl Shared {
@@ -328,7 +351,17 @@ impl Shared {
         control.failure.as_ref().map_or(Ok(()), |error| Err(Error::Stopped(error.to_string())))
     }
 
+    fn hurry(&self) -> Hurry<'_> {
+        self.control().hurrying += 1;
+        Hurry(self)
+    }
+
     fn checkpoint(&self) -> Result<Option<EntryId>, Error> {
+        let _hurry = self.hurry();
+        self.checkpoint_unhurried()
+    }
+
+    fn checkpoint_unhurried(&self) -> Result<Option<EntryId>, Error> {
         let Some(applied) = self.read().mark.applied else { return Ok(None) };
         // An installed snapshot may take the state back: then nothing is left to wait for.
         let pending = || {
@@ -381,14 +414,31 @@ impl Shared {
         }
         let checkpoint = self.read().checkpoint.clone();
         let mark = (RawKey::mark(), Some(frozen.mark.encode()));
-        let mut work = Background::begin();
-        let changes = frozen.layer.encoded().chain([mark]);
-        checkpoint.commit(&mut changes.inspect(|_| work.give_way(|| self.is_due())))?;
+        let (mut work, mut spread) = (Background::begin(), Spread::begin(Instant::now()));
+        checkpoint.commit(&mut frozen.layer.encoded().chain([mark]).inspect(|(_, value)| {
+            work.give_way(|| self.is_due());
+            if spread.count(BYTES_EACH + value.as_ref().map_or(0, Vec::len)) {
+                let pause = self.pause(&mut spread);
+                let is_unhurried = |control: &mut Control| control.hurrying == 0;
+                drop(self.changed.wait_timeout_while(self.control(), pause, is_unhurried));
+            }
+        }))?;
         self.write().thaw();
         if let Some(durable) = self.place.committed(&*checkpoint, applied, frozen.layer.bytes)? {
             (self.on_durable)(durable);
         }
         Ok(Some(frozen.layer))
+    }
+
+    /// After a step of a checkpoint. None where somebody waits for it, or writes soon would.
+    fn pause(&self, spread: &mut Spread) -> Duration {
+        let is_awaited = self.control().hurrying > 0;
+        let is_filling = self.read().bytes() >= self.options.overlay_bytes_max / 2;
+        if is_awaited || is_filling || self.is_due() {
+            spread.skip_pause(Instant::now());
+            return Duration::ZERO;
+        }
+        spread.end_step(Instant::now(), self.read().active_bytes())
     }
 
     /// It is wiped, which takes long too. Where a reader has it yet, that one frees it.
@@ -476,7 +526,9 @@ impl Shared {
         self.changed.notify_all();
     }
 
+    /// Hurries the checkpoint that has it.
     fn committer(&self) -> MutexGuard<'_, ()> {
+        let _hurry = self.hurry();
         self.committer.lock().unwrap_or_else(PoisonError::into_inner)
     }
 

@@ -284,4 +284,4 @@ fn with_revision(revision: Revision, value: &[u8]) -> Vec<u8> {
 pub(super) const TABLES: RawRange<'static> =
     (Bound::Included(&[Records::PREFIX]), Bound::Included(&[u8::MAX]));
 /// Key, place in the map, and the like.
-const BYTES_EACH: usize = 128;
+pub(super) const BYTES_EACH: usize = 128;

@@ -100,6 +100,19 @@ fn an_entry_of_many_conditions_does_not_stay_in_memory_for_its_values() {
 }
 
 #[test]
+fn a_checkpoint_makes_no_pause_while_somebody_waits_for_it() {
+    let folder = tempfile::tempdir().unwrap();
+    let state = open(folder.path(), Kind::Lmdb);
+    let shared = &state.0.shared;
+    // So far ahead that a pause is due however slowly this runs.
+    let pause = || shared.pause(&mut Spread::begin(Instant::now() + Duration::from_secs(3600)));
+    let hurry = shared.hurry();
+    assert!(pause().is_zero());
+    drop(hurry);
+    assert!(!pause().is_zero());
+}
+
+#[test]
 fn state_is_there_again_after_a_clean_stop() {
     for kind in KINDS {
         let folder = tempfile::tempdir().unwrap();
