@@ -430,7 +430,7 @@ impl Shared {
         Ok(Some(frozen.layer))
     }
 
-    /// After a step of a checkpoint. None where somebody waits for it, or writes soon would.
+    /// After a step of a checkpoint. Zero where somebody waits for it, or writes soon would.
     fn pause(&self, spread: &mut Spread) -> Duration {
         let is_awaited = self.control().hurrying > 0;
         let is_filling = self.read().bytes() >= self.options.overlay_bytes_max / 2;
@@ -526,9 +526,7 @@ impl Shared {
         self.changed.notify_all();
     }
 
-    /// Hurries the checkpoint that has it.
     fn committer(&self) -> MutexGuard<'_, ()> {
-        let _hurry = self.hurry();
         self.committer.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
