@@ -94,6 +94,14 @@ mod tests {
     }
 
     #[test]
+    fn a_large_value_makes_no_long_pause() {
+        let now = Instant::now();
+        let mut spread = Spread::begin(now);
+        assert!(spread.count(32 << 20));
+        assert_eq!(spread.end_step(now, 0), PAUSE_MAX);
+    }
+
+    #[test]
     fn without_writes_it_stops_pausing() {
         assert!(takes(0) < 50);
     }

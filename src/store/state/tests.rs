@@ -103,13 +103,32 @@ fn an_entry_of_many_conditions_does_not_stay_in_memory_for_its_values() {
 fn a_checkpoint_makes_no_pause_while_somebody_waits_for_it() {
     let folder = tempfile::tempdir().unwrap();
     let state = open(folder.path(), Kind::Lmdb);
-    let shared = &state.0.shared;
-    // So far ahead that a pause is due however slowly this runs.
-    let pause = || shared.pause(&mut Spread::begin(Instant::now() + Duration::from_secs(3600)));
-    let hurry = shared.hurry();
-    assert!(pause().is_zero());
+    let hurry = state.0.shared.hurry();
+    assert!(!would_pause(&state));
     drop(hurry);
-    assert!(!pause().is_zero());
+    assert!(would_pause(&state));
+}
+
+#[test]
+fn a_checkpoint_makes_no_pause_once_the_next_is_due_or_memory_is_half_full() {
+    for (checkpoint_bytes, overlay_bytes_max) in [(2000, 12_000), (3000, 4000)] {
+        let folder = tempfile::tempdir().unwrap();
+        let options = Options { overlay_bytes_max, checkpoint_bytes, ..options(Kind::Lmdb) };
+        let flushed = Arc::new(Watermark::unbounded());
+        let state = State::open(folder.path(), options, flushed, Box::new(|_| {})).unwrap();
+        // Or a real one would empty the memory.
+        let _committer = state.0.shared.committer();
+        put(&state, 1, key(1, 1), &[0; 800]);
+        assert!(would_pause(&state));
+        put(&state, 2, key(1, 2), &[0; 800]);
+        assert!(!would_pause(&state));
+    }
+}
+
+fn would_pause(state: &State) -> bool {
+    // So far ahead that a pause is due however slowly this runs.
+    let mut spread = Spread::begin(Instant::now() + Duration::from_secs(3600));
+    !state.0.shared.pause(&mut spread).is_zero()
 }
 
 #[test]
