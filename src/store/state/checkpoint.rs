@@ -16,7 +16,7 @@ pub(super) trait Checkpoint: Send + Sync {
     fn point(&self) -> Result<Box<dyn Point + '_>, Error>;
 
     /// All of the changes or, after a failure, none. Durable when it returns, where
-    /// [`Self::is_durable`].
+    /// [`Self::is_durable`]. Of several changes of one key the last counts.
     fn commit(&self, changes: &mut dyn Iterator<Item = Change>) -> Result<(), Error>;
 
     /// What it takes on disk.

@@ -1,3 +1,5 @@
+mod fill;
+
 use std::fs::File;
 use std::path::Path;
 
@@ -5,6 +7,7 @@ use bytes::Bytes;
 use heed::types::Bytes as Raw;
 use heed::{CommitOrAbort, Database, Env, EnvOpenOptions, RoTxn, WithoutTls};
 
+use self::fill::Filling;
 use super::checkpoint::{Change, Checkpoint, Point, RawRange, Visit};
 use crate::store::{Error, File as _};
 
@@ -65,7 +68,8 @@ impl Checkpoint for Lmdb {
 
     fn commit(&self, changes: &mut dyn Iterator<Item = Change>) -> Result<(), Error> {
         let mut transaction = self.environment.write_txn().map_err(failed)?;
-        for (number, (key, value)) in (1_usize..).zip(changes) {
+        let page_bytes = self.environment.unnamed_database_stat().page_size as usize;
+        for (number, (key, value)) in (1_usize..).zip(Filling::new(changes, page_bytes)) {
             if number.is_multiple_of(WRITE_BACK_CHANGES) {
                 self.write_back();
             }
