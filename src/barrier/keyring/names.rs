@@ -1,17 +1,24 @@
 //! Where names are stored, for those that were asked for last: a look-up of a record costs less
 //! than the HMACs that tell where it is.
 
-use std::sync::{Mutex, PoisonError};
+use std::sync::{Mutex, MutexGuard, PoisonError};
 
 use zeroize::Zeroizing;
 
 use crate::key::{Key, hash_in_memory};
 use crate::record::{Changes, Moment};
 
-/// What is computed of names, with a place for each by a hash that nobody can choose: who comes to
-/// a place that is taken takes it over. Dropped and wiped with the keys, because names are secret.
+/// What is computed of names, each in a set by a hash that nobody can choose: who comes to
+/// a full one pushes out the older. Dropped and wiped with the keys, because names are secret.
 pub(super) struct Names<T> {
-    places: Box<[Mutex<Option<Known<T>>>]>,
+    sets: Box<[Mutex<Set<T>>]>,
+}
+
+/// Two places. With one, two names that every request asks for would now and then share it, and push each
+/// other out for as long as the process lives.
+struct Set<T> {
+    newer: Option<Known<T>>,
+    older: Option<Known<T>>,
 }
 
 /// With its [`hash_in_memory`].
@@ -74,47 +81,59 @@ impl<K: Copy, S: Copy> Names<Located<K, S>> {
 
 impl<T: Copy> Names<T> {
     pub(super) fn new() -> Self {
-        let places = std::iter::repeat_with(Mutex::default).take(PLACES);
-        Self { places: places.collect() }
+        let sets = std::iter::repeat_with(|| Mutex::new(Set { newer: None, older: None }));
+        Self { sets: sets.take(SETS).collect() }
     }
 
     pub(super) fn get(&self, name: Name<'_>, compute: impl FnOnce() -> T) -> T {
-        let Some(place) = self.place(name) else { return compute() };
-        let known = place.lock().unwrap_or_else(PoisonError::into_inner);
-        if let Some(known) = known.as_ref().filter(|known| **known.name == *name.text) {
-            return known.computed;
+        if let Some(computed) = self.peek(name) {
+            return computed;
         }
-        // Others need not wait meanwhile.
-        drop(known);
+        // Without the lock: others need not wait meanwhile.
         let computed = compute();
-        *place.lock().unwrap_or_else(PoisonError::into_inner) =
-            Some(Known { name: Zeroizing::new(name.text.into()), computed });
+        if let Some(mut set) = self.lock(name)
+            && set.find(name).is_none()
+        {
+            let known = Known { name: Zeroizing::new(name.text.into()), computed };
+            set.older = set.newer.replace(known);
+        }
         computed
     }
 
     pub(super) fn peek(&self, name: Name<'_>) -> Option<T> {
-        let known = self.place(name)?.lock().unwrap_or_else(PoisonError::into_inner);
-        known.as_ref().filter(|known| **known.name == *name.text).map(|known| known.computed)
+        self.lock(name)?.find(name).copied()
     }
 
     /// Puts something else in the place of what is known of a name, while it is there.
     fn renew(&self, name: Name<'_>, computed: T) {
-        let Some(place) = self.place(name) else { return };
-        let mut known = place.lock().unwrap_or_else(PoisonError::into_inner);
-        if let Some(known) = known.as_mut().filter(|known| **known.name == *name.text) {
-            known.computed = computed;
+        if let Some(mut set) = self.lock(name)
+            && let Some(known) = set.find(name)
+        {
+            *known = computed;
         }
     }
 
     /// `None` for names that would take much memory.
-    fn place(&self, name: Name<'_>) -> Option<&Mutex<Option<Known<T>>>> {
-        let place = usize::try_from(name.hash % PLACES as u64).unwrap_or_default();
-        self.places.get(place).filter(|_| name.text.len() <= NAME_BYTES_MAX)
+    fn lock(&self, name: Name<'_>) -> Option<MutexGuard<'_, Set<T>>> {
+        let number = usize::try_from(name.hash % SETS as u64).unwrap_or_default();
+        let set = self.sets.get(number).filter(|_| name.text.len() <= NAME_BYTES_MAX)?;
+        Some(set.lock().unwrap_or_else(PoisonError::into_inner))
+    }
+}
+
+impl<T> Set<T> {
+    fn find(&mut self, name: Name<'_>) -> Option<&mut T> {
+        match (&mut self.newer, &mut self.older) {
+            (Some(known), _) | (_, Some(known)) if **known.name == *name.text => {
+                Some(&mut known.computed)
+            }
+            _ => None,
+        }
     }
 }
 
 /// With names of a hundred bytes they take less than 1 MiB.
-const PLACES: usize = 4096;
+const SETS: usize = 2048;
 
 const NAME_BYTES_MAX: usize = 512;
 
