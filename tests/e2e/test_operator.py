@@ -1,5 +1,6 @@
 """What the command line tells an operator of a whole cluster."""
 
+import concurrent.futures
 import tempfile
 
 import harness
@@ -121,6 +122,22 @@ class WholeCluster(Case):
         self.assertEqual(self.server_keys(), [], "nothing is left")
         table = self.client.ok("operator", "drill", "-hand-overs=0").out
         self.assertRegex(table, r"(?m)^Step +Result +Requests +Errors +Longest Pause$")
+
+    def test_drill_asks_again_where_the_same_node_leads_after_a_step_down(self):
+        cluster = Cluster(tempfile.mkdtemp(dir=self.folder), count=2)
+        self.addCleanup(cluster.stop)
+        active = cluster.start().active()
+        [standby] = cluster.standbys()
+        client = Client(harness.STRONGROOM, active, self.folder)
+        client.ok("operator", "raft", "demote", standby.name)
+        with concurrent.futures.ThreadPoolExecutor(1) as pool:
+            drill = pool.submit(client.run, "operator", "drill", "-hand-overs=1", "-format=json")
+            wait_for("a step-down in vain", lambda: "no other node took over" in active.process.output())
+            client.ok("operator", "raft", "promote", standby.name)
+            ran = drill.result()
+        self.assertEqual(ran.status, 0, ran)
+        result = ran.json()["steps"][1]["result"]
+        self.assertRegex(result, rf"^{active.name} to {standby.name}, asked \d+ times$")
 
     def test_drill_leaves_a_cluster_alone_that_limps(self):
         sealed = self.other_standby()

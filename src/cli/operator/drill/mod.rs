@@ -77,9 +77,7 @@ async fn plan(
     let mut steps =
         vec![Step { name: "load".into(), result: "nothing was done".into(), seen: load.take() }];
     for _ in 0..hand_overs {
-        let (from, to) = hand_over(nodes).await?;
-        sleep(CALM).await;
-        let result = format!("{from} to {to}");
+        let result = hand_over(nodes).await?;
         steps.push(Step { name: "hand-over".into(), result, seen: load.take() });
     }
     snapshot::save(session, &file.0).await?;
@@ -90,18 +88,31 @@ async fn plan(
     Ok(steps)
 }
 
-/// Who led, and who leads now.
-async fn hand_over(nodes: &[Node]) -> Result<(String, String), Failure> {
-    let before = leader(nodes, None).await?;
-    let failed =
-        |error| Failure::during(format_args!("Error handing over {}", name(before)), error);
-    before.client.send(&Request::new(PUT, "sys/step-down")).await.map_err(failed)?;
-    let after = leader(nodes, Some(before)).await?;
-    Ok((name(before).to_owned(), name(after).to_owned()))
+/// Tells who led, and who leads now.
+///
+/// The same node may lead after a step-down: nobody could take over just then, or it had been replaced a
+/// moment before, and its successor has handed back. So it is asked again.
+async fn hand_over(nodes: &[Node]) -> Result<String, Failure> {
+    let before = leader(nodes).await?;
+    let (from, begun) = (name(before), Instant::now());
+    let failed = |error| Failure::during(format_args!("Error handing over {from}"), error);
+    let mut asked = 0;
+    while begun.elapsed() < HAND_OVER_MAX {
+        before.client.send(&Request::new(PUT, "sys/step-down")).await.map_err(failed)?;
+        asked += 1;
+        sleep(CALM).await;
+        let after = leader(nodes).await?;
+        if after.address != before.address {
+            let again = if asked > 1 { format!(", asked {asked} times") } else { String::new() };
+            return Ok(format!("{from} to {}{again}", name(after)));
+        }
+    }
+    let text = format!("{from} still leads: no other node has taken over");
+    Err(Failure::remote(text).hint("operator raft list-peers", "shows which nodes vote"))
 }
 
-/// The active node, once all serve again; another than `before`, where that is given.
-async fn leader<'n>(nodes: &'n [Node], before: Option<&Node>) -> Result<&'n Node, Failure> {
+/// The active node, once all serve.
+async fn leader(nodes: &[Node]) -> Result<&Node, Failure> {
     let begun = Instant::now();
     loop {
         let mut active = None;
@@ -113,15 +124,14 @@ async fn leader<'n>(nodes: &'n [Node], before: Option<&Node>) -> Result<&'n Node
                 _ => {}
             }
         }
-        let is_other = |node: &&Node| before.is_none_or(|before| before.address != node.address);
-        if let Some(node) = active.filter(is_other)
+        if let Some(node) = active
             && standbys + 1 == nodes.len()
         {
             return Ok(node);
         }
         if begun.elapsed() > HAND_OVER_MAX {
             return Err(Failure::remote(
-                "The nodes do not agree on a new leader in time: see `status -all`",
+                "The nodes do not agree on a leader in time: see `status -all`",
             ));
         }
         sleep(PAUSE).await;
