@@ -100,6 +100,7 @@ async fn hand_over(nodes: &[Node]) -> Result<String, Failure> {
     while begun.elapsed() < HAND_OVER_MAX {
         before.client.send(&Request::new(PUT, "sys/step-down")).await.map_err(failed)?;
         asked += 1;
+        // Before the look: a slow hand-over may outlast its answer, and asking again would undo it.
         sleep(CALM).await;
         let after = leader(nodes).await?;
         if after.address != before.address {
