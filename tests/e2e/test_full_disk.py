@@ -1,5 +1,6 @@
 """A node on a small disk that fills: it says so, serves on what it can, and loses nothing."""
 
+import errno
 import os
 import subprocess
 import tempfile
@@ -56,8 +57,18 @@ class FullDisk(Case):
         return space.f_bavail * space.f_frsize
 
     def fill(self, but_for_bytes):
+        def took_the_rest(filler):
+            try:
+                os.posix_fallocate(filler.fileno(), 0, self.free_bytes() - but_for_bytes)
+            except OSError as error:
+                if error.errno != errno.ENOSPC:
+                    raise
+                # The node has taken some since it was counted; tmpfs then gives nothing.
+                return False
+            return True
+
         with open(self.data / "filler", "xb") as filler:
-            os.posix_fallocate(filler.fileno(), 0, self.free_bytes() - but_for_bytes)
+            wait_for("the disk to be filled", lambda: took_the_rest(filler))
 
     def write(self, key, value="v"):
         return self.node.write(f"kv/{key}", {"value": value}).status
