@@ -1,8 +1,5 @@
 //! AES-256-GCM (NIST SP 800-38D), with a random nonce for each message.
 
-use aes_gcm::aead::AeadInOut as _;
-use aes_gcm::{Aes256Gcm, KeyInit as _, Nonce, Tag};
-
 use super::memory::LockedKey;
 use crate::rng::Rng;
 use crate::secret::Secret;
@@ -41,14 +38,7 @@ pub fn aead_open(
     let (nonce, rest) = sealed.split_first_chunk::<NONCE_BYTES>().ok_or(AeadError)?;
     let (ciphertext, tag) = rest.split_last_chunk::<TAG_BYTES>().ok_or(AeadError)?;
     let mut buffer = ciphertext.to_vec();
-    // The tag is judged before anything is decrypted, so on failure there is no plaintext.
-    cipher(key)
-        .decrypt_inout_detached(
-            &Nonce::from(*nonce),
-            associated,
-            buffer.as_mut_slice().into(),
-            &Tag::from(*tag),
-        )
+    strongroom_gcm::decrypt(key.expose(), nonce, associated, &mut buffer, tag)
         .map_err(|_| AeadError)?;
     Ok(Secret::new(buffer))
 }
@@ -75,16 +65,10 @@ fn seal_with_nonce(
         buffer.extend_from_slice(part);
     }
     let (_, body) = buffer.split_at_mut(start);
-    let tag = cipher(key)
-        .encrypt_inout_detached(&Nonce::from(nonce), associated, body.into())
-        .map_err(|_| AeadError)?;
+    let tag =
+        strongroom_gcm::encrypt(key.expose(), &nonce, associated, body).map_err(|_| AeadError)?;
     buffer.extend_from_slice(&tag);
     Ok(buffer)
-}
-
-/// The expanded key lives on the stack and is zeroed when it goes.
-fn cipher(key: &LockedKey) -> Aes256Gcm {
-    Aes256Gcm::new(key.expose().into())
 }
 
 #[cfg(test)]
