@@ -1,4 +1,5 @@
-//! What a request costs in the pipeline, over a log in memory: no network, no disk, no other node.
+//! What a request costs in the pipeline, over a log in memory: no disk, no other node. Those named
+//! `http-` come through a listener, without TLS.
 //!
 //! * `cargo bench --bench requests`: microseconds each.
 //! * `cargo test --bench requests -- count`: instructions and allocations each, as valgrind counts
@@ -20,27 +21,35 @@ mod count;
 #[path = "../../tests/it/harness.rs"]
 #[allow(dead_code, reason = "tests use the rest")]
 mod harness;
+mod http;
 
+use std::hash::{DefaultHasher, Hasher as _};
+use std::sync::Mutex;
 use std::time::{Duration, Instant};
 
 use serde_json::{Value, json};
 use strongroom::request::Operation;
+use strongroom::rng::Rng;
 
 use harness::{Server, data};
+use http::Connection;
 
 fn main() {
     match std::env::args().nth(1).as_deref() {
         Some("count") => count::compare(),
         Some("counted") => {
-            let costs = costs();
-            costs.iter().for_each(|cost| println!("{}", cost.name));
-            // The first of valgrind's parts in which a function makes a call also has all that it has
-            // made before: so each runs twice, and the second counts.
-            costs.iter().flat_map(|cost| [cost, cost]).for_each(counted);
+            for mut cost in costs() {
+                println!("{}", cost.name);
+                // The first of valgrind's parts in which a function makes a call also has all that it has
+                // made before: so each runs twice, and the second counts.
+                counted(&mut cost);
+                counted(&mut cost);
+            }
         }
         _ => {
-            for cost in costs() {
-                println!("{:<14} {:.1?}", cost.name, time(&cost));
+            for mut cost in costs() {
+                let time = time(&mut cost);
+                println!("{:<14} {time:.1?}", cost.name);
             }
         }
     }
@@ -48,6 +57,7 @@ fn main() {
 
 pub(crate) struct Cost {
     name: &'static str,
+    connection: Option<Connection>,
     server: Server,
     token: String,
     operation: Operation,
@@ -56,21 +66,25 @@ pub(crate) struct Cost {
 }
 
 impl Cost {
-    fn ask(&self) {
-        let Self { server, token, operation, path, params, .. } = self;
-        server.send(*operation, path, params, token).unwrap();
+    fn ask(&mut self) {
+        let Self { connection, server, token, operation, path, params, .. } = self;
+        match connection {
+            Some(connection) => server.block_on(connection.ask()),
+            None => drop(server.send(*operation, path, params, token).unwrap()),
+        }
         // Else its memory would grow by a part more from time to time.
         server.audited();
     }
 }
 
-/// Each on a server of its own, which has answered it before.
-fn costs() -> Vec<Cost> {
+/// Each on a server of its own, which has answered it before. Made when its turn comes: a connection that
+/// waited for the others would be closed.
+fn costs() -> impl Iterator<Item = Cost> {
     let secret = json!({ "data": { "user": "app", "password": "p".repeat(1024) } });
     let text = "A".repeat(1367) + "=";
     let batch = vec![json!({ "plaintext": text }); 20];
     let (read, update) = (Operation::Read, Operation::Update);
-    let asked: [(&str, Operation, &str, Value); 9] = [
+    let asked: [(&str, Operation, &str, Value); _] = [
         ("kv-read", read, "secret/data/a/b", Value::Null),
         ("kv-write", update, "secret/data/a/b", secret.clone()),
         ("token-create", update, "auth/token/create", json!({ "ttl": "1h" })),
@@ -80,9 +94,11 @@ fn costs() -> Vec<Cost> {
         ("encrypt-batch", update, "transit/encrypt/aes", json!({ "batch_input": batch })),
         ("kv-list", Operation::List, "secret/metadata/names/", Value::Null),
         ("audited-read", read, "secret/data/a/b", Value::Null),
+        ("http-read", read, "secret/data/a/b", Value::Null),
+        ("http-write", update, "secret/data/a/b", secret.clone()),
     ];
-    let made = asked.into_iter().map(|(name, operation, path, mut params)| {
-        let server = Server::new();
+    asked.into_iter().map(move |(name, operation, path, mut params)| {
+        let server = Server::made_of(Vec::new(), Vec::new(), Seeded::default(), |log| log);
         let kv = json!({ "type": "kv", "options": { "version": "2" } });
         server.write("sys/mounts/secret", &kv).unwrap();
         server.write("sys/mounts/transit", &json!({ "type": "transit" })).unwrap();
@@ -99,11 +115,28 @@ fn costs() -> Vec<Cost> {
         }
         let made = server.write("auth/token/create", &json!({ "policies": ["load"] })).unwrap();
         let token = made.auth.unwrap().client_token;
-        let cost = Cost { name, server, token, operation, path, params };
+        let open =
+            || server.block_on(Connection::open(server.pipeline.clone(), path, &params, &token));
+        let connection = name.starts_with("http-").then(open);
+        let mut cost = Cost { name, connection, server, token, operation, path, params };
         (0..WARM).for_each(|_| cost.ask());
         cost
-    });
-    made.collect()
+    })
+}
+
+/// The same bytes in each run. Keys decide the order of records, and so what it costs to find one: by
+/// chance, counts would differ by nearly as much as is allowed.
+#[derive(Default)]
+struct Seeded(Mutex<DefaultHasher>);
+
+impl Rng for Seeded {
+    fn fill(&self, buffer: &mut [u8]) {
+        let mut hasher = self.0.lock().unwrap();
+        for part in buffer.chunks_mut(8) {
+            hasher.write_u8(0);
+            part.copy_from_slice(&hasher.finish().to_le_bytes()[..part.len()]);
+        }
+    }
 }
 
 fn role(server: &Server) -> Value {
@@ -130,12 +163,12 @@ fn audit(server: &Server) {
 
 /// Valgrind counts what happens in here.
 #[inline(never)]
-pub(crate) fn counted(cost: &Cost) {
+pub(crate) fn counted(cost: &mut Cost) {
     (0..COUNTED).for_each(|_| cost.ask());
 }
 
 /// The median.
-fn time(cost: &Cost) -> Duration {
+fn time(cost: &mut Cost) -> Duration {
     let mut times = Vec::new();
     let begin = Instant::now();
     while begin.elapsed() < Duration::from_secs(1) {

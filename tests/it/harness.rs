@@ -42,28 +42,30 @@ impl Server {
 
     /// Besides what a new cluster has, mounts of the test's own making.
     pub(crate) fn with_mounts(mounts: Vec<(&'static str, Arc<dyn Mount>)>) -> Self {
-        Self::made_of(mounts, Vec::new(), |log| log)
+        Self::made_of(mounts, Vec::new(), SystemRng, |log| log)
     }
 
     /// With audit devices that the configuration declares, which nobody has enabled yet.
     pub(crate) fn declaring(devices: Vec<StoredDevice>) -> Self {
-        Self::made_of(Vec::new(), devices, |log| log)
+        Self::made_of(Vec::new(), devices, SystemRng, |log| log)
     }
 
     /// Its requests reach the log through what the test makes of that.
     pub(crate) fn through(log: impl FnOnce(Arc<MemoryLog>) -> Arc<dyn ReplicatedLog>) -> Self {
-        Self::made_of(Vec::new(), Vec::new(), log)
+        Self::made_of(Vec::new(), Vec::new(), SystemRng, log)
     }
 
-    fn made_of(
+    /// With all that the others leave as it usually is.
+    pub(crate) fn made_of(
         mounts: Vec<(&'static str, Arc<dyn Mount>)>,
         declared: Vec<StoredDevice>,
+        rng: impl Rng + 'static,
         of_pipeline: impl FnOnce(Arc<MemoryLog>) -> Arc<dyn ReplicatedLog>,
     ) -> Self {
         let audit = Arc::new(MemoryAudit::default());
         let clock = Arc::new(ManualClock(Mutex::new(START)));
         let log = Arc::new(MemoryLog::default());
-        let rng: Arc<dyn Rng> = Arc::new(SystemRng);
+        let rng: Arc<dyn Rng> = Arc::new(rng);
         let barrier = Arc::new(Barrier::new(rng.clone()));
         barrier.open(Arc::new(Keyring::generate(rng.as_ref(), START)));
         let rules = Rules { may_prefix: true, declared };
