@@ -8,8 +8,10 @@ use std::time::Duration;
 
 use openraft::async_runtime::watch::WatchReceiver as _;
 use openraft::raft::TransferLeaderRequest;
+use tokio::time::Instant;
 
 use super::RaftLog;
+use super::types::Vote;
 
 impl RaftLog {
     /// The leader's process has ended: this node has seen its connections close and new ones
@@ -35,16 +37,34 @@ impl RaftLog {
             tokio::time::sleep(turn).await;
         }
         for _ in 0..TRIES_MAX {
-            let now = self.raft.server_metrics().borrow_watched().vote;
-            if now != vote || !self.candidacy.may_stand() {
-                return;
-            }
-            // A round of questions first: those who have not seen it yet say no.
-            if self.raft.trigger().elect(true).await.is_err() {
+            if !self.stand_after(vote).await {
                 return;
             }
             tokio::time::sleep(TRY_AGAIN).await;
         }
+        self.keep_standing(vote).await;
+    }
+
+    /// A node that has just started refuses its vote for the longest election timeout (`candidacy`).
+    /// Raft's own timer may ask a moment too soon, and then lets another timeout pass.
+    async fn keep_standing(&self, ended: Vote) {
+        let (timing, begun) = (&self.options.timing, Instant::now());
+        let mut leader = self.leader();
+        while begun.elapsed() < timing.election_max + timing.heartbeat {
+            leader.mark_unchanged();
+            drop(tokio::time::timeout(timing.heartbeat, leader.changed()).await);
+            let is_heard = begun.elapsed() > self.candidacy.since_leader();
+            if is_heard || !self.stand_after(ended).await {
+                return;
+            }
+        }
+    }
+
+    /// False where this node has voted since, may not stand, or has stopped.
+    async fn stand_after(&self, ended: Vote) -> bool {
+        let now = self.raft.server_metrics().borrow_watched().vote;
+        // A round of questions first: those who have not seen it yet say no.
+        now == ended && self.candidacy.may_stand() && self.raft.trigger().elect(true).await.is_ok()
     }
 
     /// Whether nothing more will come of who led in this term, though its connections may be open yet.
