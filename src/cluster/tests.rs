@@ -3,5 +3,6 @@ mod harness;
 mod joining;
 mod membership;
 mod replication;
+mod succession;
 mod trust;
 mod witness;

@@ -319,16 +319,3 @@ async fn voter_that_restarts_elects_nobody_while_its_old_lease_may_hold() {
     let read = within(world.node("a").raft.begin(), "an answer").await;
     assert!(matches!(read, Err(LogError::NotLeader)), "the old value would be read");
 }
-
-#[tokio::test(flavor = "multi_thread", worker_threads = 1)]
-async fn only_the_end_of_the_leader_ends_its_term() {
-    let patient = Options { timing: Timing::new(Profile::Wan, 1), ..Options::default() };
-    let mut world = World::of(&["a", "b"], patient).await;
-    let (leader, raft) = (world.id("a"), world.node("b").raft.clone());
-    let term = raft.progress().term;
-    raft.leader_has_ended(leader ^ 1).await;
-    assert!(!raft.has_ended(term));
-    world.kill("a");
-    raft.leader_has_ended(leader).await;
-    assert!(raft.has_ended(term) && !raft.has_ended(term + 1));
-}
