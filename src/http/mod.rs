@@ -43,6 +43,7 @@ use std::io;
 use bytes::Bytes;
 use futures_util::future::BoxFuture;
 use futures_util::stream::BoxStream;
+use tokio::time::Instant;
 
 use crate::request::{Error, Reply, Request};
 
@@ -61,6 +62,12 @@ pub trait Handler: Send + Sync {
     /// `upload` is there for [`BodyRule::Streamed`] and for bodies that are no parameters by their
     /// content type.
     fn handle(&self, request: Request, upload: Option<Upload>) -> BoxFuture<'static, Answer>;
+
+    /// Whether the client of a request that is still being handled is to wait no longer: it is answered with
+    /// [`Error::LeadershipLost`]. Asked twice a second, but not for [`BodyRule::Streamed`].
+    fn lets_go(&self, _path: &str, _arrived: Instant) -> bool {
+        false
+    }
 
     /// A request for `sys/metrics` on a listener that shows them to everyone.
     fn metrics(&self, request: Request) -> BoxFuture<'static, Answer> {

@@ -16,7 +16,8 @@ use hyper::header::{self, HeaderValue};
 use hyper::http::request::Parts;
 use hyper::{Method, Request, Response, StatusCode, Version};
 use tokio::sync::{OwnedSemaphorePermit, Semaphore, mpsc};
-use tokio::time::{Instant, timeout};
+use tokio::task::{JoinError, JoinHandle};
+use tokio::time::{Instant, timeout_at};
 
 use super::body::{self, BodyLimits, Budget, Share, Upload};
 use super::cors::Verdict;
@@ -153,8 +154,7 @@ impl Service {
         };
         let (mut request, upload, share) = self.read(head, rule, body).await?;
         request.known_as = known_as;
-        let deadline = self.settings.request_deadline.filter(|_| rule != BodyRule::Streamed);
-        Ok(self.run(request, upload, deadline, (permit, share)).await)
+        Ok(self.run(request, upload, rule, (permit, share)).await)
     }
 
     fn check_metrics(&self, path: &str) -> Result<(), Refusal> {
@@ -227,7 +227,7 @@ impl Service {
         self: &Arc<Self>,
         request: request::Request,
         upload: Option<Upload>,
-        deadline: Option<Duration>,
+        rule: BodyRule,
         held: (OwnedSemaphorePermit, Share),
     ) -> (Encoded, Option<Download>) {
         let asked = Asked {
@@ -240,7 +240,7 @@ impl Service {
             && matches!(self.settings.metrics, MetricsAccess::Open | MetricsAccess::Only);
         let service = Arc::clone(self);
         #[expect(clippy::disallowed_methods, reason = "ends by itself; shutdown waits for `alive`")]
-        let mut task = tokio::spawn(async move {
+        let task = tokio::spawn(async move {
             service.stages.next().await;
             let answer = if is_open {
                 service.handler.metrics(request).await
@@ -250,13 +250,8 @@ impl Service {
             drop((held, service));
             answer
         });
-        let ended = match deadline {
-            None => (&mut task).await,
-            Some(time) => match timeout(time, &mut task).await {
-                Ok(ended) => ended,
-                Err(_) => return (late(&asked), None),
-            },
-        };
+        let ended =
+            if rule == BodyRule::Streamed { task.await } else { self.wait_for(task, &asked).await };
         self.stages.next().await;
         let answer = ended.unwrap_or_else(|error| Answer::from(Err(Error::internal(error))));
         if let Some(location) = &answer.redirect {
@@ -276,6 +271,32 @@ impl Service {
             }
         }
         (encoded, download)
+    }
+
+    /// Where the client is to wait no longer, the outcome is unknown: the handler runs on, and only its client is told.
+    async fn wait_for(
+        &self,
+        mut task: JoinHandle<Answer>,
+        asked: &Asked,
+    ) -> Result<Answer, JoinError> {
+        let (arrived, mut waited) = (Instant::now(), Duration::ZERO);
+        let deadline = self.settings.request_deadline.unwrap_or(Duration::MAX);
+        // The path is not logged: names are as secret as what they name.
+        let error = loop {
+            waited = deadline.min(waited + LOOK_PAUSE);
+            if let Ok(ended) = timeout_at(arrived + waited, &mut task).await {
+                return ended;
+            }
+            if waited == deadline {
+                tracing::warn!(request_id = asked.request_id, "request is over its deadline");
+                break Error::Unavailable(LATE.into());
+            }
+            if self.handler.lets_go(&asked.path, arrived) {
+                tracing::warn!(request_id = asked.request_id, "request is given up: no quorum");
+                break Error::LeadershipLost;
+            }
+        };
+        Ok(Err(error).into())
     }
 
     fn response(
@@ -316,19 +337,15 @@ struct Form {
     is_http2: bool,
 }
 
-/// Its outcome is unknown: the handler runs on, and only its client is told.
-fn late(asked: &Asked) -> Encoded {
-    // Not the path: names are as secret as what they name.
-    tracing::warn!(request_id = asked.request_id, "request is over its deadline");
-    let text =
-        "the request did not finish within `max_request_duration`: context deadline exceeded";
-    encode::refusal(&Refusal::from(&Error::Unavailable(text.to_owned())))
-}
-
 /// As routes do, with a slash at its end or none.
 fn is_of_metrics(path: &str) -> bool {
     path.strip_suffix('/').unwrap_or(path) == METRICS
 }
+
+const LOOK_PAUSE: Duration = Duration::from_millis(500);
+
+const LATE: &str = "the request did not finish within `max_request_duration`, and may still take \
+                    effect: context deadline exceeded";
 
 const METRICS: &str = "sys/metrics";
 

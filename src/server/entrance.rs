@@ -4,6 +4,7 @@ use std::sync::{Arc, OnceLock};
 
 use bytes::Bytes;
 use futures_util::future::BoxFuture;
+use tokio::time::Instant;
 
 use super::consensus::Role;
 use super::service::{Service, is_at};
@@ -65,6 +66,10 @@ impl Handler for Entrance {
                 (None, _) => Err(Error::Unavailable("the node is starting".into())).into(),
             }
         })
+    }
+
+    fn lets_go(&self, path: &str, arrived: Instant) -> bool {
+        self.0.get().is_some_and(|service| service.lets_go(path, arrived))
     }
 
     fn metrics(&self, request: Request) -> BoxFuture<'static, Answer> {

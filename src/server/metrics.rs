@@ -12,9 +12,9 @@ use tokio::time::Instant;
 
 use super::consensus::Role;
 use super::control::Control;
-use super::patience::HOLD_MAX;
 use super::replicated::Replicated;
 use super::service::Service;
+use super::stranded::is_lost;
 use crate::clock::Timestamp;
 use crate::cluster::validity;
 use crate::http::{BoundAddress, Tls};
@@ -35,10 +35,7 @@ impl Control {
         let known = self.cluster()?.filter(|_| !sealed);
         let mode = if sealed { "unknown" } else { "disabled" };
         let node = self.consensus.replicated().filter(|_| !sealed);
-        // A shorter absence is not felt by clients: their requests are held.
-        let is_lost = node.is_some_and(|node| {
-            node.raft().since_quorum() >= HOLD_MAX || node.raft().is_isolated()
-        });
+        let is_lost = node.is_some_and(|node| is_lost(node.raft()));
         Ok(Health {
             initialized,
             sealed,

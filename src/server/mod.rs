@@ -49,6 +49,7 @@ mod settings;
 mod signals;
 mod standing;
 mod start;
+mod stranded;
 mod succession;
 mod sweeping;
 mod tasks;

@@ -39,10 +39,10 @@ impl Patience {
 pub(super) const HOLD_MAX: Duration = Duration::from_secs(10);
 
 /// However long there was no leader: this node may have been stopped, and hear of one in a moment.
-const HOLD_MIN: Duration = Duration::from_secs(2);
+pub(super) const HOLD_MIN: Duration = Duration::from_secs(2);
 
 /// That nobody is heard of has taken a while to see already.
-const ISOLATED_MAX: Duration = Duration::from_secs(1);
+pub(super) const ISOLATED_MAX: Duration = Duration::from_secs(1);
 
 #[cfg(test)]
 mod tests;

@@ -20,6 +20,7 @@ use super::plain;
 use super::recovery::recover;
 use super::restore::Restores;
 use super::standing::Standing;
+use super::stranded::Stranded;
 use super::succession;
 use crate::barrier::{Barrier, ProofRole};
 use crate::clock::Clock;
@@ -93,6 +94,7 @@ pub struct Replicated {
     pub(super) marks: Marks,
     pub(super) backups: Backups,
     pub(super) restores: Restores,
+    pub(super) stranded: Arc<Stranded>,
 }
 
 impl Replicated {
@@ -158,6 +160,7 @@ impl Replicated {
         heed(&raft, standing.clone(), alarmed)?;
         raft.set_clock(clock.clone());
         let node = Self {
+            stranded: Stranded::watch(&raft, &parts.options.timing)?,
             raft,
             cluster,
             state,

@@ -192,7 +192,7 @@ impl Service {
             request.known_as = Some(number.id());
         }
         let (mut place, mut doubt) = (None::<(_, Patience)>, Doubt::No);
-        let mut roles = self.control.consensus.roles();
+        let (mut roles, arrived) = (self.control.consensus.roles(), Instant::now());
         loop {
             roles.mark_unchanged();
             let begun = Instant::now();
@@ -220,7 +220,7 @@ impl Service {
             // leader's connections may not be up yet.
             drop(timeout(RETRY_PAUSE, roles.changed()).await);
             self.is_open().map_err(|error| given_up(doubt, error))?;
-            if patience.is_over(Instant::now(), self.is_isolated()) {
+            if patience.is_over(Instant::now(), self.is_isolated()) || self.has_given_up(arrived) {
                 return Err(given_up(doubt, Error::Unavailable(NO_LEADER.into())));
             }
         }
@@ -246,6 +246,16 @@ impl Service {
 
     pub(super) fn is_isolated(&self) -> bool {
         self.control.consensus.replicated().is_some_and(|node| node.raft().is_isolated())
+    }
+
+    /// See [`crate::http::Handler::lets_go`]. What needs no quorum goes on without one.
+    pub(super) fn lets_go(&self, path: &str, arrived: Instant) -> bool {
+        let found = self.pipeline.router.system(path).and_then(|target| target.found);
+        found.is_none_or(|found| found.needs != Needs::Nothing) && self.has_given_up(arrived)
+    }
+
+    fn has_given_up(&self, arrived: Instant) -> bool {
+        self.control.consensus.replicated().is_some_and(|node| node.stranded.has_given_up(arrived))
     }
 
     async fn once(&self, request: &mut Request, verdict: Option<&Target>) -> Try {

@@ -1,0 +1,79 @@
+//! A leader that has lost its quorum, and hears of no other: raft cannot tell what becomes of its last entries
+//! until it does, which may take hours.
+//!
+//! Their requests run on, so that audit learns their outcome, but are *given up*: their clients are told, and they
+//! are not sent to the next leader, where they would undo what those clients have written since.
+
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::time::Duration;
+
+use tokio::time::Instant;
+
+use super::patience::{HOLD_MAX, HOLD_MIN, ISOLATED_MAX};
+use super::replicated::StartError;
+use crate::raft::{RaftLog, Timing};
+
+pub(super) struct Stranded {
+    /// What is not in the log ends sooner, after two tries, and can say that nothing was done.
+    wait_min: Duration,
+    seen: Mutex<Seen>,
+}
+
+#[derive(Default)]
+struct Seen {
+    /// At every look from then until now.
+    since: Option<Instant>,
+    /// When it had lasted, the last time.
+    at: Option<Instant>,
+}
+
+impl Stranded {
+    /// Looks at `raft` as long as that runs.
+    pub(super) fn watch(raft: &Arc<RaftLog>, timing: &Timing) -> Result<Arc<Self>, StartError> {
+        let runtime = raft.runtime().ok_or("raft has no runtime")?;
+        let (raft, stranded) = (Arc::downgrade(raft), Arc::new(Self::new(timing)));
+        let watched = stranded.clone();
+        drop(runtime.spawn(async move {
+            while let Some(is_stranded) =
+                raft.upgrade().map(|raft| raft.is_leader() && is_lost(&raft))
+            {
+                watched.note(is_stranded, Instant::now());
+                tokio::time::sleep(LOOK_PAUSE).await;
+            }
+        }));
+        Ok(stranded)
+    }
+
+    fn new(timing: &Timing) -> Self {
+        Self { wait_min: HOLD_MIN + timing.election_max * 3, seen: Mutex::default() }
+    }
+
+    /// It has to last: a process that was frozen seems stranded too, and hears of the others in a moment.
+    fn note(&self, is_stranded: bool, now: Instant) {
+        let mut seen = self.lock();
+        seen.since = is_stranded.then(|| seen.since.unwrap_or(now));
+        if seen.since.is_some_and(|since| now >= since + ISOLATED_MAX) {
+            seen.at = Some(now);
+        }
+    }
+
+    /// Of a request that is still under way. It stays so when the node is back among the others.
+    pub(super) fn has_given_up(&self, arrived: Instant) -> bool {
+        self.lock().at.is_some_and(|at| at >= arrived + self.wait_min)
+    }
+
+    fn lock(&self) -> MutexGuard<'_, Seen> {
+        self.seen.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
+
+/// Whether clients are better off at another node. A shorter absence of a leader is not felt by them: their
+/// requests are held.
+pub(super) fn is_lost(raft: &RaftLog) -> bool {
+    raft.since_quorum() >= HOLD_MAX || raft.is_isolated()
+}
+
+const LOOK_PAUSE: Duration = Duration::from_millis(250);
+
+#[cfg(test)]
+mod tests;
