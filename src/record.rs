@@ -12,8 +12,8 @@ mod view;
 pub use batch::{Batch as SealedBatch, DecodeError, Header, Write};
 pub use changes::{Changes, Moment};
 pub use feature_level::{
-    FEATURE_LEVEL, LEVEL_OF_PACKED_ENTRIES, decode_feature_level, encode_feature_level,
-    feature_level,
+    FEATURE_LEVEL, LEVEL_OF_LAPSED_REQUESTS, LEVEL_OF_PACKED_ENTRIES, decode_feature_level,
+    encode_feature_level, feature_level,
 };
 pub use numbers::NumberSet;
 pub use request_id::{ENCODED_BYTES as REQUEST_ID_BYTES, Numbers, OriginId, Remembered, RequestId};

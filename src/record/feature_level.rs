@@ -6,10 +6,14 @@ use super::{SystemKey, View, ViewError};
 
 /// The newest format of entries, of the state and of messages between nodes that this program reads. A
 /// release with a newer one raises it, and writes that only where [`feature_level`] has come so far.
-pub const FEATURE_LEVEL: u32 = 2;
+pub const FEATURE_LEVEL: u32 = 3;
 
 /// From which on entries may be packed: see [`super::SealedBatch::encode_packed`].
 pub const LEVEL_OF_PACKED_ENTRIES: u32 = 2;
+
+/// From which on a request that is forgotten for its age can take no effect any more. Before, it could a
+/// second time; and nodes must not differ in that.
+pub const LEVEL_OF_LAPSED_REQUESTS: u32 = 3;
 
 /// What every member of this cluster can read; 0 where that was not noted yet. It never falls.
 ///

@@ -40,10 +40,13 @@ impl MemoryState {
         leadership: Leadership,
         batch: &SealedBatch,
     ) -> Result<Applied, ViewError> {
-        {
+        let lapsed = {
             let mut tables = self.write();
             let time = tables.time.max(batch.header.time);
-            tables.requests.advance(time, &batch.header);
+            tables.requests.advance(time, &batch.header)
+        };
+        if lapsed.are_to_close(self)? {
+            self.write().requests.close(lapsed);
         }
         let (applied, effects) = apply(self, index, leadership, batch)?;
         let mut tables = self.write();

@@ -15,7 +15,10 @@ use bytes::Bytes;
 use self::rows::Journal;
 pub(super) use self::rows::{FIRST_PREFIX, LAST_PREFIX, key_bytes};
 use crate::clock::Timestamp;
-use crate::record::{Ciphertext, Header, NumberSet, Numbers, OriginId, Remembered, RequestId};
+use crate::record::{
+    Ciphertext, Header, LEVEL_OF_LAPSED_REQUESTS, NumberSet, Numbers, OriginId, Remembered,
+    RequestId, View, ViewError, feature_level,
+};
 
 /// The request-id table.
 #[derive(Clone, Debug, Default, Eq, PartialEq)]
@@ -56,6 +59,20 @@ struct Room {
     bytes: usize,
 }
 
+/// Numbered requests that were forgotten for their age: their origin never said that it has their answers, and
+/// may send them again.
+#[must_use]
+#[derive(Default)]
+pub(super) struct Lapsed(Vec<(OriginId, u64)>);
+
+impl Lapsed {
+    /// Whether [`Requests::close`] is due, in the state before the entry. There seldom are any, and only then
+    /// is the feature level looked up.
+    pub(super) fn are_to_close(&self, view: &dyn View) -> Result<bool, ViewError> {
+        Ok(!self.0.is_empty() && feature_level(view)? >= LEVEL_OF_LAPSED_REQUESTS)
+    }
+}
+
 impl Requests {
     /// One that can tell what has changed in it.
     pub(super) fn journaled(mut self) -> Self {
@@ -90,15 +107,21 @@ impl Requests {
 
     /// Before an entry is applied, whatever comes of it: `time` is the state's from now on, and
     /// the header tells what its origin needs no more.
-    pub(super) fn advance(&mut self, time: Timestamp, header: &Header) {
+    pub(super) fn advance(&mut self, time: Timestamp, header: &Header) -> Lapsed {
+        let mut lapsed = Lapsed::default();
         for _ in 0..FORGOTTEN_AT_ONCE {
             let Some((until, name)) = self.due.first().copied() else { break };
             if until > time {
                 break;
             }
             self.forget(&name);
+            if let RequestId::Numbered { origin, number } = name.0 {
+                lapsed.0.push((origin, number));
+            }
         }
-        let Some(RequestId::Numbered { origin: id, number }) = header.request else { return };
+        let Some(RequestId::Numbered { origin: id, number }) = header.request else {
+            return lapsed;
+        };
         if !self.origins.contains_key(&id) {
             self.make_room_for_origin(time);
         }
@@ -112,6 +135,16 @@ impl Requests {
                 self.kept.range(names_of(id, *numbers)).map(|(name, _)| *name).collect();
             for name in names {
                 self.forget(&name);
+            }
+        }
+        lapsed
+    }
+
+    /// They can take no effect any more. [`Origin::see`] does not do for that: it misses an origin's last numbers.
+    pub(super) fn close(&mut self, lapsed: Lapsed) {
+        for (origin, number) in lapsed.0 {
+            if let Some(origin) = self.origins.get_mut(&origin) {
+                origin.closed.add((number, number));
             }
         }
     }

@@ -291,6 +291,20 @@ fn answered_requests_are_forgotten_and_come_too_late() {
 }
 
 #[test]
+fn a_node_that_was_frozen_for_minutes_cannot_have_its_last_write_done_twice() {
+    let server = with_kv();
+    send(&server, &write(&server, 1, "kv/data/b", &json!({"data": {}}))).unwrap();
+    let last = write(&server, 2, "kv/data/a", &json!({"data": {"is": "old"}}));
+    send(&server, &last).unwrap();
+    server.set_time(130);
+    let of_another = write(&server, 0, "kv/data/a", &json!({"data": {"is": "new"}}));
+    send(&server, &Request { known_as: None, ..of_another }).unwrap();
+    let entries = server.entries();
+    assert!(matches!(send(&server, &last), Err(Error::Unresolved)));
+    assert_eq!(server.entries(), entries);
+}
+
+#[test]
 fn writes_wait_where_too_many_answers_may_not_have_arrived() {
     let server = with_kv();
     for number in 1..=4096 {

@@ -32,7 +32,8 @@ fn response(text: &'static str) -> Option<Ciphertext> {
 /// As an entry that is applied; what is known of the request before it.
 fn apply(requests: &mut Requests, time: u64, id: RequestId, finished: &[Numbers]) -> Remembered {
     let time = Timestamp(time);
-    requests.advance(time, &header(id, finished));
+    let lapsed = requests.advance(time, &header(id, finished));
+    requests.close(lapsed);
     let known = requests.recall(&id, 1, time);
     if known == Remembered::New {
         requests.remember((id, 1), response("reply"), time);
@@ -118,7 +119,7 @@ fn nothing_is_dropped_early_where_an_origin_or_the_proxies_have_no_room() {
     let mut requests = Requests::default();
     let large = Some(Ciphertext::from_sealed(vec![0; 8 << 20].into()));
     for number in 1..=2 {
-        requests.advance(Timestamp(0), &header(numbered(1, number), &[]));
+        drop(requests.advance(Timestamp(0), &header(numbered(1, number), &[])));
         requests.remember((numbered(1, number), 1), large.clone(), Timestamp(0));
     }
     assert_eq!(recall(&requests, 0, numbered(1, 3)), Remembered::NoRoom, "16 MiB");
@@ -127,7 +128,7 @@ fn nothing_is_dropped_early_where_an_origin_or_the_proxies_have_no_room() {
         requests.remember((proxied(0, id), 1), large.clone(), Timestamp(0));
     }
     assert_eq!(recall(&requests, 0, proxied(0, 99)), Remembered::NoRoom, "256 MiB");
-    requests.advance(Timestamp(31 * SECOND), &header(numbered(3, 1), &[]));
+    drop(requests.advance(Timestamp(31 * SECOND), &header(numbered(3, 1), &[])));
     assert_eq!(recall(&requests, 31 * SECOND, proxied(31 * SECOND, 99)), Remembered::New);
 }
 
@@ -146,7 +147,7 @@ fn origins_of_nodes_that_have_ended_go() {
         let mut bytes = [9; 16];
         bytes[..8].copy_from_slice(&origin.to_be_bytes());
         let id = RequestId::Numbered { origin: OriginId(bytes), number: 1 };
-        requests.advance(Timestamp(3_700 * SECOND), &header(id, &[]));
+        drop(requests.advance(Timestamp(3_700 * SECOND), &header(id, &[])));
     }
     assert_eq!(requests.origins.len(), ORIGINS_MAX);
     assert_eq!(
@@ -173,6 +174,10 @@ fn table_says_what_a_list_of_all_requests_says_whatever_comes_and_is_reopened() 
         let (mut time, mut next) = (0, [1; 3]);
         for step in 0..600 {
             time += dice.below(3) * dice.below(900);
+            // Nodes are frozen, or a clock jumps, before the last answers are told of.
+            if dice.below(150) == 0 {
+                time += 125 * SECOND;
+            }
             let id = match dice.below(4) {
                 0 => proxied(
                     (time + dice.below(4) * SECOND).saturating_sub(dice.below(40) * SECOND),

@@ -128,7 +128,10 @@ impl State {
     ) -> Result<Applied, ViewError> {
         let shared = &self.0.shared;
         shared.in_turn(EntryId::new(index, leadership), |id| {
-            shared.write().advance(batch);
+            let lapsed = shared.write().advance(batch);
+            if lapsed.are_to_close(&**shared)? {
+                shared.write().requests.close(lapsed);
+            }
             let (applied, effects) = apply(&**shared, index, leadership, batch)?;
             if effects.replaces
                 && let Some(RestoreStep::Replace { sha256, named, .. }) =

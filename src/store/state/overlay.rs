@@ -8,7 +8,7 @@ use bytes::Bytes;
 use super::checkpoint::Checkpoint;
 use super::table::{Changes, Directories, Mark, RawKey, Records, Stage, System, Table, bytes_of};
 use crate::record::{Record, SealedBatch, StoredKey};
-use crate::store::requests::{FIRST_PREFIX, LAST_PREFIX, Requests};
+use crate::store::requests::{FIRST_PREFIX, LAST_PREFIX, Lapsed, Requests};
 use crate::store::{Effects, EntryId, Error};
 
 /// Changes since a checkpoint.
@@ -99,9 +99,9 @@ impl Overlay {
     }
 
     /// Before a batch is applied.
-    pub(super) fn advance(&mut self, batch: &SealedBatch) {
+    pub(super) fn advance(&mut self, batch: &SealedBatch) -> Lapsed {
         let time = self.mark.time.max(batch.header.time);
-        self.requests.advance(time, &batch.header);
+        self.requests.advance(time, &batch.header)
     }
 
     pub(super) fn merge(&mut self, id: EntryId, effects: Effects) {

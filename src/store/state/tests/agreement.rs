@@ -3,6 +3,7 @@
 use std::fs;
 
 use super::*;
+use crate::record::{LEVEL_OF_LAPSED_REQUESTS, encode_feature_level};
 use crate::store::MemoryState;
 use crate::store::vfs::model::Dice;
 
@@ -15,6 +16,27 @@ fn stores_agree_with_memory_over_random_entries_checkpoints_stops_and_replays() 
     for kind in KINDS {
         for seed in 0..25 {
             run(kind, seed);
+        }
+    }
+}
+
+/// Below that level an older program may apply the same entries, or has done so.
+#[test]
+fn a_request_forgotten_for_its_age_is_refused_once_all_members_refuse_it() {
+    for level in [LEVEL_OF_LAPSED_REQUESTS - 1, LEVEL_OF_LAPSED_REQUESTS] {
+        let (folder, memory) = (tempfile::tempdir().unwrap(), MemoryState::default());
+        let entries = [(1, Some(1)), (2, Some(2)), (130, None), (131, Some(2))];
+        for (index, (second, number)) in (1..).zip(entries) {
+            let mut entry = batch(Vec::new());
+            entry.system_writes.push((SystemKey::FeatureLevel, Some(encode_feature_level(level))));
+            entry.header.time = Timestamp(second * 1000);
+            entry.header.request = number.map(request);
+            let state = open(folder.path(), Kind::Lmdb);
+            let applied = state.apply(index, LEADERSHIP, &entry).unwrap();
+            assert_eq!(applied, memory.apply(index, LEADERSHIP, &entry).unwrap());
+            let is_refused = index == 4 && level == LEVEL_OF_LAPSED_REQUESTS;
+            assert_eq!(applied != Applied::Committed, is_refused, "level {level}, entry {index}");
+            state.checkpoint().unwrap();
         }
     }
 }
