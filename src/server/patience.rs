@@ -22,6 +22,13 @@ impl Patience {
         Self { begun: now, ends: now + left, ends_at_last: now + FORWARD_MAX }
     }
 
+    /// For a request that was sent somewhere before it had to wait. Where this node was frozen meanwhile, its
+    /// client is long gone, and the log may have forgotten it.
+    pub(super) fn counted_from(self, arrived: Instant) -> Self {
+        let ends_at_last = arrived + FORWARD_MAX;
+        Self { ends: self.ends.min(ends_at_last), ends_at_last, ..self }
+    }
+
     /// Of what it `took`, a node that does not lead may have waited a moment before it said so, and
     /// one that has fallen silent has worked on nothing since.
     pub(super) fn worked_on(&mut self, took: Duration, silence: Duration) {

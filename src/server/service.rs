@@ -214,7 +214,10 @@ impl Service {
             }
             let (_, patience) = match &place {
                 Some(place) => place,
-                None => place.insert(self.hold().map_err(|error| given_up(doubt, error))?),
+                None => {
+                    let (room, patience) = self.hold().map_err(|error| given_up(doubt, error))?;
+                    place.insert((room, patience.counted_from(arrived)))
+                }
             };
             // A change of leader is worth a try at once; so is a moment later, because a new
             // leader's connections may not be up yet.

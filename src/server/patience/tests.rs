@@ -48,3 +48,15 @@ fn a_node_that_hears_nobody_sends_its_clients_elsewhere_soon() {
     assert!(patience.is_over(begun + ISOLATED_MAX, true));
     assert!(!patience.is_over(begun + ISOLATED_MAX, false));
 }
+
+#[test]
+fn the_time_before_a_request_had_to_wait_counts_towards_its_last() {
+    let (arrived, second) = (Instant::now(), Duration::from_secs(1));
+    for (frozen, is_over) in [(80, false), (90, true), (3600, true)] {
+        let now = arrived + second * frozen;
+        let mut patience = Patience::new(now, Duration::ZERO).counted_from(arrived);
+        assert_eq!(patience.is_over(now, false), is_over, "{frozen} s");
+        patience.worked_on(second * 30, Duration::ZERO);
+        assert!(patience.is_over(now + HOLD_MAX, false), "{frozen} s");
+    }
+}
