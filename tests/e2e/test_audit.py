@@ -123,6 +123,20 @@ class Format(Case):
             self.assertEqual(theirs["request"].get(place), mine["request"].get(place), place)
 
 
+class Streams(Case):
+    def test_records_go_to_standard_output_or_error_as_in_a_container(self):
+        for stream in ("stdout", "stderr"):
+            with self.subTest(stream):
+                cluster = Cluster(tempfile.mkdtemp(dir=self.folder), count=1)
+                self.addCleanup(cluster.stop)
+                node = cluster.start().active()
+                device = {"type": "file", "options": {"file_path": stream}}
+                self.expect(node.write("sys/audit/stream", device), 204)
+                asked = self.expect(node.read("sys/mounts"), 200).json()["request_id"]
+                lines = [line for line in node.process.output().splitlines() if asked in line]
+                self.assertEqual([json.loads(line)["type"] for line in lines], ["request", "response"])
+
+
 class Failover(Case):
     def test_every_answered_request_is_in_the_log_of_the_node_that_led(self):
         declared = 'audit "file" "log" {\n  options { file_path = "audit.log" }\n}\n'
