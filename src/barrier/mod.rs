@@ -7,7 +7,7 @@ mod snapshot;
 pub use keyring::{DataKey, Keyring, OpenError, ProofRole, SealError, UnwrapError};
 pub use past::{Past, PastFacts, Pasts};
 
-use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::atomic::{AtomicU32, Ordering};
 use std::sync::{Arc, Mutex, PoisonError, RwLock};
 use std::time::Duration;
 
@@ -18,8 +18,8 @@ use crate::clock::Timestamp;
 use crate::crypto::{NONCE_BYTES, sha256};
 use crate::log::Point;
 use crate::record::{
-    Ciphertext, Header, LEVEL_OF_PACKED_ENTRIES, Numbers, RequestId, Restore, SealedBatch,
-    Write as SealedWrite, feature_level,
+    Ciphertext, FEATURE_LEVEL, Header, LEVEL_OF_PACKED_ENTRIES, Numbers, RequestId, Restore,
+    SealedBatch, Write as SealedWrite, feature_level,
 };
 use crate::request::Error;
 use crate::rng::{DrawnAhead, Rng};
@@ -53,8 +53,8 @@ pub struct Barrier {
     closed: Mutex<Instant>,
     cache: Arc<RecordCache>,
     rng: Arc<dyn Rng>,
-    /// All members read packed entries, as a transaction has found. That never ends.
-    packs: AtomicBool,
+    /// The cluster's feature level, as a transaction has found it. It never falls.
+    level: AtomicU32,
 }
 
 static DELETE: Summary = Summary::new("barrier.delete");
@@ -66,8 +66,8 @@ impl Barrier {
     /// Sealed.
     pub fn new(rng: Arc<dyn Rng>) -> Self {
         let closed = Mutex::new(Instant::now());
-        let packs = AtomicBool::new(false);
-        Self { keyring: RwLock::new(None), closed, cache: Arc::default(), rng, packs }
+        let level = AtomicU32::new(0);
+        Self { keyring: RwLock::new(None), closed, cache: Arc::default(), rng, level }
     }
 
     pub fn is_sealed(&self) -> bool {
@@ -129,11 +129,9 @@ impl Barrier {
     pub fn begin(&self, point: Point, now: Timestamp) -> Result<Txn, Error> {
         let keyring = self.keyring()?;
         let time = point.view.time().map_err(Error::internal)?.max(now);
-        if !self.packs.load(Ordering::Relaxed)
-            && feature_level(point.view.as_ref()).map_err(Error::internal)?
-                >= LEVEL_OF_PACKED_ENTRIES
-        {
-            self.packs.store(true, Ordering::Relaxed);
+        if self.level.load(Ordering::Relaxed) < FEATURE_LEVEL {
+            let level = feature_level(point.view.as_ref()).map_err(Error::internal)?;
+            self.level.fetch_max(level, Ordering::Relaxed);
         }
         let snapshot = Box::new(Opened::new(keyring, point.view));
         Ok(Txn::new(snapshot, self.cache.clone(), point.leadership, time))
@@ -156,7 +154,8 @@ impl Barrier {
         let puts = batch.writes.values().filter(|write| matches!(write, Write::Put(_)));
         // One more for the response, and one for the MAC.
         let nonces = DrawnAhead::new(self.rng.as_ref(), (puts.count() + 2) * NONCE_BYTES);
-        let packs = self.packs.load(Ordering::Relaxed);
+        let level = self.level.load(Ordering::Relaxed);
+        let packs = level >= LEVEL_OF_PACKED_ENTRIES;
         let response = repeat.response.map(|response| response.seal(&keyring, &nonces, packs));
         let mut writes = Vec::with_capacity(batch.writes.len());
         for (key, write) in &batch.writes {
@@ -197,7 +196,7 @@ impl Barrier {
         }
         let encoded = sealed.encode_packed();
         let mac = keyring.packed_mac(&nonces, &encoded).map_err(Error::internal)?;
-        Ok(SealedBatch::entry(SealedBatch::VERSION_PACKED, encoded, mac.into()))
+        Ok(SealedBatch::entry(SealedBatch::packed_version(level), encoded, mac.into()))
     }
 
     /// What an entry has kept as its [`Response`]; `None` where that was of another request.

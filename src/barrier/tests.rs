@@ -30,12 +30,13 @@ fn entries_are_packed_once_all_members_read_them_and_both_kinds_are_read() {
     let (barrier, state) = (Barrier::new(Arc::new(SystemRng)), Arc::default());
     let keyring = Arc::new(Keyring::generate(&SystemRng, Timestamp(1)));
     barrier.open(keyring.clone());
-    for (index, level, is_packed) in [(1, 1, false), (2, 2, false), (3, 2, true)] {
+    for (index, level, version) in [(1, 1, 2), (2, 2, 2), (3, 3, 5), (4, 3, 6)] {
+        let is_packed = version >= 5;
         let entry = note(&barrier, &state, index, level);
         let outer = proto::Entry::decode(entry.clone()).unwrap();
         let inner = proto::Batch::decode(outer.batch).unwrap();
         let form = (outer.version, outer.mac.len(), inner.reads.len());
-        assert_eq!(form, if is_packed { (5, 28, 0) } else { (2, 32, 1) }, "{index}");
+        assert_eq!(form, if is_packed { (version, 28, 0) } else { (2, 32, 1) }, "{index}");
 
         let (batch, encoded, mac) = SealedBatch::decode_entry(entry).unwrap();
         assert!(keyring.verify_mac(&encoded, &mac) && batch.reads.len() == 1, "{index}");

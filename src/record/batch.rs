@@ -2,8 +2,8 @@ use bytes::Bytes;
 use prost::Message as _;
 
 use super::{
-    Ciphertext, Leadership, Numbers, RequestId, Restore, RestoreId, RestoreStep, Revision,
-    StoredDirectory, StoredKey, SystemKey,
+    Ciphertext, LEVEL_OF_LAPSED_REQUESTS, Leadership, Numbers, RequestId, Restore, RestoreId,
+    RestoreStep, Revision, StoredDirectory, StoredKey, SystemKey,
 };
 use crate::clock::Timestamp;
 use crate::proto::log as proto;
@@ -64,8 +64,11 @@ pub enum DecodeError {
 }
 
 impl Batch {
-    /// Of the entry that carries [`Self::encode_packed`].
-    pub const VERSION_PACKED: u32 = 5;
+    /// Of the entry that carries [`Self::encode_packed`], at this feature level. The newer differs in nothing
+    /// else: a program that would apply it by older rules refuses it.
+    pub fn packed_version(level: u32) -> u32 {
+        if level >= LEVEL_OF_LAPSED_REQUESTS { VERSION } else { VERSION_FIRST_PACKED }
+    }
 
     /// The bytes that the barrier authenticates, and that [`Self::entry`] carries.
     pub fn encode(&self) -> Bytes {
@@ -79,7 +82,7 @@ impl Batch {
         message.encode_to_vec().into()
     }
 
-    /// As [`Self::encode`], for an entry of [`Self::VERSION_PACKED`]: what was read is in two lists, which
+    /// As [`Self::encode`], for an entry of [`Self::packed_version`]: what was read is in two lists, which
     /// each node reads more quickly than a message for each.
     pub fn encode_packed(&self) -> Bytes {
         self.packed().encode_to_vec().into()
@@ -301,9 +304,10 @@ fn system(number: u32) -> Result<SystemKey, DecodeError> {
 /// Most entries have no more: each time that a list grows it is copied, and the old one wiped.
 const USUAL_READS: usize = 16;
 
-/// Of [`proto::Entry`]: the newest; that of a restore which founds a cluster; that of others; and
+/// Of [`proto::Entry`]: the newest; the first that is packed; that of a restore which founds a cluster; that of others; and
 /// the one that all entries had before there were restores.
-const VERSION: u32 = Batch::VERSION_PACKED;
+const VERSION: u32 = 6;
+const VERSION_FIRST_PACKED: u32 = 5;
 const VERSION_OF_FOUNDING: u32 = 4;
 const VERSION_OF_RESTORE: u32 = 3;
 const VERSION_WITHOUT_RESTORE: u32 = 2;

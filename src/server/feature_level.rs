@@ -1,6 +1,8 @@
 //! No node writes what another of its cluster cannot read: while versions are mixed, as in a rolling
 //! upgrade, all write what the oldest reads.
 
+use std::time::Duration;
+
 use super::control::Control;
 use crate::raft::Member;
 use crate::record::{
@@ -35,9 +37,13 @@ impl Control {
     }
 }
 
-/// Learners count: they are to vote. `None` where one has not been heard yet.
+/// Learners count: they are to vote. `None` where one has not been heard of late: it may have gone back
+/// to an older program since.
 fn common(members: &[Member]) -> Option<u32> {
-    let levels = members.iter().map(|member| Some(member.status.as_ref()?.feature_level));
+    let levels = members.iter().map(|member| {
+        let is_recent = member.leader || member.silent.is_some_and(|silent| silent < SILENCE_MAX);
+        member.status.as_ref().filter(|_| is_recent).map(|status| status.feature_level)
+    });
     levels.min().flatten()
 }
 
@@ -56,6 +62,8 @@ pub(super) fn check_feature_level(view: &dyn View) -> Result<(), Error> {
         env!("CARGO_PKG_VERSION"),
     )))
 }
+
+const SILENCE_MAX: Duration = Duration::from_secs(10);
 
 #[cfg(test)]
 mod tests;

@@ -54,7 +54,7 @@ fn packed_entry_has_the_bytes_it_always_had() {
     let mut batch = sample();
     batch.reads.push((StoredKey([7; 32]), Revision::ABSENT));
     let mac = Bytes::from_static(b"mac");
-    let entry = Batch::entry(Batch::VERSION_PACKED, batch.encode_packed(), mac);
+    let entry = Batch::entry(Batch::packed_version(2), batch.encode_packed(), mac);
     let golden = include_str!("../../../tests/golden/log-entry-v5.hex");
     assert_eq!(hex(&entry), golden);
     assert_eq!(Batch::decode_entry(unhex(golden).into()).unwrap().0, batch);
