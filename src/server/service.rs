@@ -1,5 +1,6 @@
 //! What stands behind the listeners: who answers a request, and where.
 
+use std::pin::pin;
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
@@ -109,6 +110,7 @@ impl Service {
     }
 
     async fn route(&self, request: &mut Request) -> Answer {
+        let arrived = Instant::now();
         let local = self.pipeline.router.system(&request.path);
         if !request.namespace.is_empty()
             && let Some(refusal) = namespace::refusal_in_header(&request.path)
@@ -132,7 +134,7 @@ impl Service {
                     return redirect;
                 }
                 let verdict = local.filter(|_| needs == Some(Needs::Verdict));
-                self.held(request, verdict.as_ref()).await
+                self.held(request, arrived, verdict.as_ref()).await
             }
         };
         let mut answer = Answer::from(outcome);
@@ -185,14 +187,19 @@ impl Service {
 
     /// Tries until an active node has answered the request, or its time is over. However often it
     /// is sent, the log knows it by its id.
-    async fn held(&self, request: &mut Request, verdict: Option<&Target>) -> Result<Reply, Error> {
+    async fn held(
+        &self,
+        request: &mut Request,
+        arrived: Instant,
+        verdict: Option<&Target>,
+    ) -> Result<Reply, Error> {
         // Counts as answered once this returns.
         let number = request.known_as.is_none().then(|| self.origin.number());
         if let Some(number) = &number {
             request.known_as = Some(number.id());
         }
         let (mut place, mut doubt) = (None::<(_, Patience)>, Doubt::No);
-        let (mut roles, arrived) = (self.control.consensus.roles(), Instant::now());
+        let mut roles = self.control.consensus.roles();
         loop {
             roles.mark_unchanged();
             let begun = Instant::now();
@@ -393,8 +400,8 @@ impl Service {
         }
         let from = forwarded.request.forwarded_from.take();
         forwarded.request.forwarded_from = from.map(|node| self.address_of(node));
-        let (deadline, term) = (Instant::now() + forwarded.remaining, forwarded.leader_term);
-        let handling = async {
+        let (arrived, term) = (Instant::now(), forwarded.leader_term);
+        let mut handling = pin!(async {
             self.check_seen(&forwarded.request).await?;
             match forwarded.wanted {
                 Wanted::Answer => {
@@ -405,8 +412,13 @@ impl Service {
                     judged.map(|()| Reply::default())
                 }
             }
-        };
-        told(timeout_at(deadline, handling).await.unwrap_or(Err(Error::LeadershipLost)))
+        });
+        told(match timeout_at(arrived + forwarded.remaining, &mut handling).await {
+            Ok(outcome) => outcome,
+            // Its entry may yet be committed, and audit is to learn that.
+            Err(_) if self.has_given_up(arrived) => handling.await,
+            Err(_) => Err(Error::LeadershipLost),
+        })
     }
 }
 
