@@ -13,6 +13,7 @@ use openraft::raft::Precondition;
 use tokio::time::Instant;
 
 use super::RaftLog;
+use super::following::Lead;
 use super::peers::NodeStatus;
 use super::types::{NodeInfo, TypeConfig};
 
@@ -125,7 +126,23 @@ impl RaftLog {
 
     /// How long this node has known no leader that a quorum follows: another, or itself.
     pub fn since_quorum(&self) -> Duration {
-        if self.is_leader() { self.led.borrow().elapsed() } else { self.since_leader() }
+        if self.is_leader() {
+            return self.statuses.following.since_quorum();
+        }
+        let leader = self.raft.server_metrics().borrow_watched().vote.leader_id;
+        self.since_leader() + self.statuses.following.told_by(leader)
+    }
+
+    /// For how long this node has led a quorum, without a break. A member's silence from before says nothing
+    /// of that member: it answered another leader, or this one was cut off.
+    pub fn followed_for(&self) -> Duration {
+        let is_broken = self.since_quorum() >= self.gap_max();
+        if is_broken { Duration::ZERO } else { self.statuses.following.followed_for() }
+    }
+
+    /// Without a quorum, and no break yet: else a machine that stalls now and then would never count a day.
+    fn gap_max(&self) -> Duration {
+        self.options.timing.isolated_after() * 10
     }
 
     /// Whether a leader was heard a moment ago: it lives, as far as anyone else can tell.
@@ -397,10 +414,12 @@ pub(super) async fn care(raft: Weak<RaftLog>, every: Duration) {
         tokio::time::sleep(every).await;
         let Some(raft) = raft.upgrade() else { return };
         let (leads, is_followed) = (raft.is_leader(), raft.has_quorum());
-        // One that begins to lead has time until it is followed.
-        if !leads || is_followed {
-            raft.led.send_replace(Instant::now());
-        }
+        let lead = match (leads, is_followed) {
+            (false, _) => Lead::Not,
+            (true, true) => Lead::Followed,
+            (true, false) => Lead::WithoutQuorum,
+        };
+        raft.statuses.following.note(lead, Instant::now(), raft.gap_max());
         if leads && was_followed && !is_followed {
             counter!("raft.transition.leader_lease_timeout").increment(1);
         }

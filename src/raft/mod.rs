@@ -9,6 +9,7 @@ mod config;
 mod departure;
 mod disk_state;
 mod follower;
+mod following;
 mod inquiry;
 mod log_store;
 mod members;
@@ -99,8 +100,6 @@ pub struct RaftLog {
     /// One for each KiB of proposals that may be under way.
     room: Semaphore,
     leader: watch::Receiver<Option<Leader>>,
-    /// When it last was no leader, or one that a quorum followed.
-    led: watch::Sender<Instant>,
     stopped: watch::Receiver<Option<String>>,
     applied: watch::Receiver<u64>,
     read_index: Arc<ReadIndex>,
@@ -208,7 +207,6 @@ impl RaftLog {
             own,
             statuses,
             leader: started.leader,
-            led: watch::Sender::new(Instant::now()),
             changing: tokio::sync::Mutex::new(()),
             stopped: started.stopped,
             applied,

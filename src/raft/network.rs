@@ -170,12 +170,14 @@ impl Connection {
         // follows in the old one would apply entries that have been overwritten.
         let committed = request.leader_commit.filter(|id| id.leader_id <= request.vote.leader_id);
         statuses.tell_committed(committed.map_or(0, |id| id.index));
+        let without_quorum = statuses.following.without_quorum().as_millis();
         proto::AppendRequest {
             header: Some(header),
             vote: Some(encode_vote(&request.vote)),
             previous: request.prev_log_id.as_ref().map(encode_log_id),
             entries: request.entries.iter().map(encode_entry).collect(),
             committed: committed.as_ref().map(encode_log_id),
+            without_quorum_milliseconds: u32::try_from(without_quorum).unwrap_or(u32::MAX),
         }
     }
 }

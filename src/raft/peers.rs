@@ -8,6 +8,7 @@ use std::time::Duration;
 use tokio::time::Instant;
 use tonic::transport::Channel;
 
+use super::following::Following;
 use super::pace::Pace;
 use super::types::NodeInfo;
 use crate::clock::Timestamp;
@@ -81,6 +82,7 @@ pub(super) struct Statuses {
     heard: Mutex<BTreeMap<u64, Heard>>,
     contact: Mutex<Instant>,
     told_committed: AtomicU64,
+    pub(super) following: Following,
     pub(super) heartbeats: Pace,
     pub(super) entries: Pace,
 }
@@ -91,6 +93,7 @@ impl Default for Statuses {
             heard: Mutex::default(),
             contact: Mutex::new(Instant::now()),
             told_committed: AtomicU64::new(0),
+            following: Following::new(Instant::now()),
             heartbeats: Pace::of_heartbeats(),
             entries: Pace::of_entries(),
         }

@@ -141,8 +141,9 @@ impl raft_server::Raft for RaftService {
         let refusal = Arc::new(Mutex::new(None));
         let handled = Handled::default();
         let begun = handled.clone();
-        let requests = decoded(admitted, request.into_inner(), refusal.clone())
-            .inspect(move |request| begun.begin(request));
+        let requests =
+            decoded(admitted, self.statuses.clone(), request.into_inner(), refusal.clone())
+                .inspect(move |request| begun.begin(request));
         let service = self.clone();
         let answers = self.raft.stream_append(requests).map(move |result| {
             handled.end();
@@ -372,16 +373,21 @@ impl Handled {
 /// The requests of a stream, up to the first that is refused.
 fn decoded(
     admitted: Admitted,
+    statuses: Arc<Statuses>,
     messages: Streaming<proto::AppendRequest>,
     refusal: Arc<Mutex<Option<Status>>>,
 ) -> impl Stream<Item = AppendEntriesRequest<TypeConfig>> + Send + 'static {
     futures_util::stream::unfold(messages, move |mut messages| {
-        let refusal = refusal.clone();
+        let (refusal, statuses) = (refusal.clone(), statuses.clone());
         async move {
             let message = messages.message().await;
             let request = match message {
                 Ok(None) => return None,
-                Ok(Some(message)) => decode_append(admitted, message),
+                Ok(Some(message)) => {
+                    let told = Duration::from_millis(message.without_quorum_milliseconds.into());
+                    decode_append(admitted, message)
+                        .inspect(|request| statuses.following.hear(request.vote.leader_id, told))
+                }
                 Err(status) => Err(status),
             };
             match request {

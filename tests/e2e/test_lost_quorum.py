@@ -1,5 +1,6 @@
-"""A write is under way when the active node loses its quorum."""
+"""The active node loses its quorum, with a write under way or none."""
 
+import collections
 import signal
 import tempfile
 
@@ -51,6 +52,23 @@ class LostQuorum(Case):
         active, [standby, *majority] = self.start(5)
         self.write_without(majority, asked=active)
         self.assert_that_a_later_write_stands(majority, [active, standby])
+
+    def test_a_standby_that_is_cut_off_with_the_active_node_tells_proxies_to_stay_away(self):
+        active, [standby, *majority] = self.start(5)
+        for node in majority:
+            node.process.signal(signal.SIGSTOP)
+        wait_for("the active node to say so", lambda: active.health() == 474)
+        # Not only in the moments between two signs of its leader.
+        last = collections.deque(maxlen=30)
+
+        def says_so_throughout():
+            last.append(standby.health())
+            return last.count(474) == last.maxlen
+
+        wait_for("the standby to say so", says_so_throughout, every=0.1)
+        for node in majority:
+            node.process.signal(signal.SIGCONT)
+        standby.ready()
 
 
 def has_no_write(node):
