@@ -169,8 +169,8 @@ impl Control {
         if !configuration.cleanup_dead_servers {
             return Ok(());
         }
-        let members = self.replicated()?.raft().configuration();
-        let Some(id) = dead(&members, self.leading_for(), configuration) else {
+        let raft = self.replicated()?.raft();
+        let Some(id) = dead(&raft.configuration(), raft.followed_for(), configuration) else {
             return Ok(());
         };
         tracing::warn!(id, "a node was silent for too long and is taken out");
@@ -204,12 +204,15 @@ impl Control {
 /// Whom to take out next.
 fn dead(
     members: &[Member],
-    leading_for: Duration,
+    followed_for: Duration,
     configuration: &AutopilotConfiguration,
 ) -> Option<u64> {
     let limit = Duration::from_secs(configuration.dead_server_last_contact_threshold);
+    if followed_for < limit {
+        return None;
+    }
     let is_dead =
-        |member: &&Member| !member.leader && member.silent.unwrap_or(leading_for) >= limit;
+        |member: &&Member| !member.leader && member.silent.is_none_or(|silent| silent >= limit);
     if let Some(learner) = members.iter().filter(is_dead).find(|member| !member.voter) {
         return Some(learner.id);
     }

@@ -43,7 +43,7 @@ fn a_dead_voter_goes_where_enough_are_left_and_most_are_alive() {
 #[test]
 fn a_dead_learner_goes_whatever_the_quorum() {
     let members = [member(1, true, 0), member(2, true, 0), member(3, false, 61)];
-    assert_eq!(dead(&members, Duration::ZERO, &asked(3)), Some(3));
+    assert_eq!(dead(&members, Duration::from_secs(61), &asked(3)), Some(3));
 }
 
 #[test]
@@ -52,4 +52,13 @@ fn who_was_never_heard_of_counts_from_when_this_node_began_to_lead() {
     members.push(Member { silent: None, ..member(4, true, 0) });
     assert_eq!(dead(&members, Duration::from_secs(59), &asked(3)), None);
     assert_eq!(dead(&members, Duration::from_secs(60), &asked(3)), Some(4));
+}
+
+#[test]
+fn who_was_last_heard_when_this_node_led_before_has_not_been_silent_since() {
+    for voter in [true, false] {
+        let members =
+            [member(1, true, 0), member(2, true, 0), member(3, true, 0), member(4, voter, 86_400)];
+        assert_eq!(dead(&members, Duration::from_secs(1), &asked(3)), None);
+    }
 }
