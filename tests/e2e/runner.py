@@ -1,7 +1,7 @@
 """Finds the suites, runs them, prints a line for each test and a closing line.
 
 What takes too long fails with its name, the rest goes on. Classes run side by side, in as many
-processes as there are processors, and one more for those that say `mostly_waits`.
+processes as there are processors: most of their time they wait.
 """
 
 import faulthandler
@@ -182,19 +182,19 @@ def run(classes, workers):
     if workers <= 1:
         return [run_in_turn(classes)]
     folder = tempfile.TemporaryDirectory(prefix="strongroom-workers-")
-    busy, waiting = (
-        queue([tests for tests in classes if getattr(tests[0], "mostly_waits", False) == waits])
-        for waits in (False, True)
-    )
-    work = [itertools.chain(busy, waiting)] * workers + [waiting]
-    files = [pathlib.Path(folder.name) / str(worker) for worker in range(len(work))]
+    # Each reads a number of its own: a pipe gives nothing twice.
+    numbers, sender = os.pipe()
+    os.write(sender, b"".join(number.to_bytes(2, "big") for number in range(len(classes))))
+    os.close(sender)
+    files = [pathlib.Path(folder.name) / str(worker) for worker in range(workers)]
     children = []
     for worker, file in enumerate(files):
         child = os.fork()
         if child == 0:
             folder._finalizer.detach()
-            harness.share_ports(worker, len(work))
-            file.write_text(json.dumps(run_in_turn(work[worker])))
+            harness.share_ports(worker, workers)
+            taken = (classes[int.from_bytes(read, "big")] for read in iter(lambda: os.read(numbers, 2), b""))
+            file.write_text(json.dumps(run_in_turn(taken)))
             # Not `os._exit`: what the tests have started is ended on the way out.
             sys.exit()
         children.append(child)
@@ -203,14 +203,6 @@ def run(classes, workers):
     reports = [json.loads(file.read_text()) if file.exists() else LOST for file in files]
     folder.cleanup()
     return reports
-
-
-def queue(classes):
-    """Yields each of them in one of the processes that are forked afterwards: a pipe gives nothing twice."""
-    numbers, sender = os.pipe()
-    os.write(sender, b"".join(number.to_bytes(2, "big") for number in range(len(classes))))
-    os.close(sender)
-    return (classes[int.from_bytes(read, "big")] for read in iter(lambda: os.read(numbers, 2), b""))
 
 
 def run_in_turn(classes):

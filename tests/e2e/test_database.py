@@ -112,8 +112,6 @@ def other_authority():
 
 
 class Killed(Case):
-    mostly_waits = True
-
     # Of all databases at once: what nobody was told of is looked for a minute later.
     def test_no_user_is_left_behind_by_leaders_that_are_killed(self):
         self.cluster = Cluster(tempfile.mkdtemp(dir=self.folder))
@@ -189,7 +187,7 @@ class Killed(Case):
         wait_for("users whose leases have ended to be gone", lambda: not brief & set(database.users()), 150)
         leases = lambda: len(cluster.active().list(f"sys/leases/lookup/{mount}/creds/app").data()["keys"])
         wait_for(
-            "users without a lease to be gone", lambda: len(database.users()) == leases(), 150, every=1
+            "users without a lease to be gone", lambda: len(database.users()) == leases(), 150
         )
         active = cluster.active()
         self.expect(active.write(f"sys/leases/revoke-prefix/{mount}/creds/app"), 204)

@@ -107,8 +107,6 @@ class Crashes(Case):
 class Creations(Crashes):
     """Users that were handed out work, and no others stay."""
 
-    mostly_waits = True
-
     def create_at_each_step(self, steps):
         known = set()
 
@@ -128,10 +126,7 @@ class Creations(Crashes):
             self.restart(leader)
         # For a minute, whoever was killed may still be at work, as far as the others know.
         wait_for(
-            "users without a lease to be gone",
-            lambda: len(self.database.users()) == len(self.leases()),
-            seconds=150,
-            every=1,
+            "users without a lease to be gone", lambda: len(self.database.users()) == len(self.leases()), 150
         )
         self.assertEqual(known - set(self.database.users()), set())
         self.expect(self.cluster.active().write("sys/leases/revoke-prefix/database/creds/app"), 204)

@@ -9,8 +9,6 @@ from harness import Case, wait_for
 
 
 class LostQuorum(Case):
-    mostly_waits = True
-
     def start(self, count):
         self.cluster = Cluster(tempfile.mkdtemp(dir=self.folder), count)
         self.addCleanup(self.cluster.stop)

@@ -17,8 +17,6 @@ def megabytes(node):
 
 
 class Memory(Case):
-    mostly_waits = True
-
     def test_a_node_lets_go_of_secrets_that_are_read_no_more(self):
         cluster = Cluster(tempfile.mkdtemp(dir=self.folder), count=1)
         self.addCleanup(cluster.stop)
