@@ -67,7 +67,11 @@ impl Batch {
     /// Of the entry that carries [`Self::encode_packed`], at this feature level. The newer differs in nothing
     /// else: a program that would apply it by older rules refuses it.
     pub fn packed_version(level: u32) -> u32 {
-        if level >= LEVEL_OF_LAPSED_REQUESTS { VERSION } else { VERSION_FIRST_PACKED }
+        if level >= LEVEL_OF_LAPSED_REQUESTS {
+            VERSION_OF_LAPSED_REQUESTS
+        } else {
+            VERSION_FIRST_PACKED
+        }
     }
 
     /// The bytes that the barrier authenticates, and that [`Self::entry`] carries.
@@ -304,9 +308,10 @@ fn system(number: u32) -> Result<SystemKey, DecodeError> {
 /// Most entries have no more: each time that a list grows it is copied, and the old one wiped.
 const USUAL_READS: usize = 16;
 
-/// Of [`proto::Entry`]: the newest; the first that is packed; that of a restore which founds a cluster; that of others; and
+/// Of [`proto::Entry`]: the newest; the two that are packed; that of a restore which founds a cluster; that of others; and
 /// the one that all entries had before there were restores.
-const VERSION: u32 = 6;
+const VERSION: u32 = VERSION_OF_LAPSED_REQUESTS;
+const VERSION_OF_LAPSED_REQUESTS: u32 = 6;
 const VERSION_FIRST_PACKED: u32 = 5;
 const VERSION_OF_FOUNDING: u32 = 4;
 const VERSION_OF_RESTORE: u32 = 3;
