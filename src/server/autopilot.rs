@@ -170,7 +170,9 @@ impl Control {
             return Ok(());
         }
         let raft = self.replicated()?.raft();
-        let Some(id) = dead(&raft.configuration(), raft.followed_for(), configuration) else {
+        let mut members = raft.configuration();
+        self.unheard.count_silence(&mut members, Instant::now());
+        let Some(id) = dead(&members, raft.followed_for(), configuration) else {
             return Ok(());
         };
         tracing::warn!(id, "a node was silent for too long and is taken out");
@@ -201,6 +203,23 @@ impl Control {
     }
 }
 
+/// Members that have never answered this node, and when each was first seen.
+#[derive(Default)]
+pub(super) struct Unheard(Mutex<BTreeMap<u64, Instant>>);
+
+impl Unheard {
+    /// Not from when this node began to lead: one that is just joining would be dead at once.
+    fn count_silence(&self, members: &mut [Member], now: Instant) {
+        let mut unheard = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let before = std::mem::take(&mut *unheard);
+        for member in members.iter_mut().filter(|member| member.silent.is_none()) {
+            let since = before.get(&member.id).copied().unwrap_or(now);
+            unheard.insert(member.id, since);
+            member.silent = Some(now.saturating_duration_since(since));
+        }
+    }
+}
+
 /// Whom to take out next.
 fn dead(
     members: &[Member],
@@ -212,7 +231,7 @@ fn dead(
         return None;
     }
     let is_dead =
-        |member: &&Member| !member.leader && member.silent.is_none_or(|silent| silent >= limit);
+        |member: &&Member| !member.leader && member.silent.is_some_and(|silent| silent >= limit);
     if let Some(learner) = members.iter().filter(is_dead).find(|member| !member.voter) {
         return Some(learner.id);
     }

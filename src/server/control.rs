@@ -9,7 +9,7 @@ use prost::Message as _;
 use serde::{Deserialize, Serialize};
 use tokio::time::Instant;
 
-use super::autopilot::Autopilot;
+use super::autopilot::{Autopilot, Unheard};
 use super::consensus::{Consensus, Role};
 use super::feature_level::check_feature_level;
 use super::joining::{JoinTarget, Pending};
@@ -87,6 +87,7 @@ pub struct Control {
     pub(super) keys: Keys,
     /// As people are told, and as it is measured: a clock may be set.
     pub(super) active_since: std::sync::Mutex<Option<(Timestamp, Instant)>>,
+    pub(super) unheard: Unheard,
     pub(super) autopilot: Autopilot,
     /// Shared with the pipeline.
     pub(super) past: Arc<Pasts>,
@@ -129,6 +130,7 @@ impl Control {
             admitting: tokio::sync::Mutex::default(),
             unvoting: tokio::sync::Mutex::default(),
             active_since: std::sync::Mutex::default(),
+            unheard: Unheard::default(),
             autopilot: Autopilot::default(),
             past: Arc::default(),
         }

@@ -1,6 +1,8 @@
 use std::time::Duration;
 
-use super::dead;
+use tokio::time::Instant;
+
+use super::{Unheard, dead};
 use crate::raft::{Member, NodeInfo};
 use crate::sys::AutopilotConfiguration;
 
@@ -47,11 +49,15 @@ fn a_dead_learner_goes_whatever_the_quorum() {
 }
 
 #[test]
-fn who_was_never_heard_of_counts_from_when_this_node_began_to_lead() {
+fn who_was_never_heard_of_counts_from_when_it_was_first_seen() {
     let mut members = vec![member(1, true, 0), member(2, true, 0), member(3, true, 0)];
     members.push(Member { silent: None, ..member(4, true, 0) });
-    assert_eq!(dead(&members, Duration::from_secs(59), &asked(3)), None);
-    assert_eq!(dead(&members, Duration::from_secs(60), &asked(3)), Some(4));
+    let (unheard, joined) = (Unheard::default(), Instant::now());
+    for (second, goes) in [(0, None), (59, None), (60, Some(4))] {
+        let mut members = members.clone();
+        unheard.count_silence(&mut members, joined + Duration::from_secs(second));
+        assert_eq!(dead(&members, Duration::from_secs(86_400), &asked(3)), goes, "{second}");
+    }
 }
 
 #[test]
