@@ -57,13 +57,13 @@ class LostQuorum(Case):
             node.process.signal(signal.SIGSTOP)
         wait_for("the active node to say so", lambda: active.health() == 474)
         # Not only in the moments between two signs of its leader.
-        last = collections.deque(maxlen=30)
+        last = collections.deque(maxlen=150)
 
         def says_so_throughout():
             last.append(standby.health())
             return last.count(474) == last.maxlen
 
-        wait_for("the standby to say so", says_so_throughout, every=0.1)
+        wait_for("the standby to say so", says_so_throughout)
         for node in majority:
             node.process.signal(signal.SIGCONT)
         standby.ready()
