@@ -141,7 +141,8 @@ class Failover(Case):
     def test_every_answered_request_is_in_the_log_of_the_node_that_led(self):
         declared = 'audit "file" "log" {\n  options { file_path = "audit.log" }\n}\n'
         folder = tempfile.mkdtemp(dir=self.folder)
-        cluster = Cluster(folder, more_configuration=declared).start()
+        # Leaders are counted below: a busy machine must cause no election.
+        cluster = Cluster(folder, profile="wan", more_configuration=declared).start()
         self.addCleanup(cluster.stop)
         active = cluster.active()
         wait_for("the declared device", lambda: "log/" in active.read("sys/audit").data())
