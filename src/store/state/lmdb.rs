@@ -1,18 +1,21 @@
 mod fill;
+mod readers;
 
 use std::fs::File;
 use std::path::Path;
 
 use bytes::Bytes;
 use heed::types::Bytes as Raw;
-use heed::{CommitOrAbort, Database, Env, EnvOpenOptions, RoTxn, WithoutTls};
+use heed::{CommitOrAbort, Database, Env, EnvOpenOptions, WithoutTls};
 
 use self::fill::Filling;
+use self::readers::{Readers, Transaction};
 use super::checkpoint::{Change, Checkpoint, Point, RawRange, Visit};
 use crate::store::{Error, File as _};
 
 /// A checkpoint in LMDB: every commit is synced, a reader is a point and stalls nobody.
 pub(super) struct Lmdb {
+    readers: Readers,
     environment: Env<WithoutTls>,
     table: Database<'static, Raw, Raw>,
     /// Opened apart from LMDB: an error of the disk is told once to each who has opened a file, and
@@ -43,7 +46,14 @@ impl Lmdb {
         let table = opened.map_err(failed)?.commit();
         let table = table.ok_or_else(|| Error::Database("the table was not opened".to_owned()))?;
         let file = File::open(folder.join(FILE)).map_err(Error::io("open the state in", folder))?;
-        Ok(Self { environment, table, file })
+        let readers = Readers::default();
+        readers.renew(&environment);
+        Ok(Self { readers, environment, table, file })
+    }
+
+    fn reader(&self) -> Result<Reader<'_>, Error> {
+        let transaction = self.readers.take(&self.environment).map_err(failed)?;
+        Ok(Reader { lmdb: self, transaction: Some(transaction) })
     }
 
     /// Waits until the disk has taken the pages that LMDB has written ahead of a commit. All at once
@@ -56,14 +66,11 @@ impl Lmdb {
 
 impl Checkpoint for Lmdb {
     fn get(&self, key: &[u8]) -> Result<Option<Bytes>, Error> {
-        let transaction = self.environment.read_txn().map_err(failed)?;
-        let value = self.table.get(&transaction, key).map_err(failed)?;
-        Ok(value.map(Bytes::copy_from_slice))
+        self.reader()?.get(key)
     }
 
     fn point(&self) -> Result<Box<dyn Point + '_>, Error> {
-        let transaction = self.environment.read_txn().map_err(failed)?;
-        Ok(Box::new(Reader { lmdb: self, transaction }))
+        Ok(Box::new(self.reader()?))
     }
 
     fn commit(&self, changes: &mut dyn Iterator<Item = Change>) -> Result<(), Error> {
@@ -79,7 +86,9 @@ impl Checkpoint for Lmdb {
             }
             .map_err(failed)?;
         }
-        transaction.commit().map_err(failed)
+        transaction.commit().map_err(failed)?;
+        self.readers.renew(&self.environment);
+        Ok(())
     }
 
     fn bytes(&self) -> Result<u64, Error> {
@@ -89,17 +98,32 @@ impl Checkpoint for Lmdb {
 
 struct Reader<'a> {
     lmdb: &'a Lmdb,
-    transaction: RoTxn<'a, WithoutTls>,
+    /// Until it is dropped.
+    transaction: Option<Transaction>,
+}
+
+impl Reader<'_> {
+    fn transaction(&self) -> Result<&Transaction, Error> {
+        self.transaction.as_ref().ok_or_else(|| Error::Database("a reader has ended".to_owned()))
+    }
+}
+
+impl Drop for Reader<'_> {
+    fn drop(&mut self) {
+        if let Some(transaction) = self.transaction.take() {
+            self.lmdb.readers.put_back(transaction);
+        }
+    }
 }
 
 impl Point for Reader<'_> {
     fn get(&self, key: &[u8]) -> Result<Option<Bytes>, Error> {
-        let value = self.lmdb.table.get(&self.transaction, key).map_err(failed)?;
+        let value = self.lmdb.table.get(self.transaction()?, key).map_err(failed)?;
         Ok(value.map(Bytes::copy_from_slice))
     }
 
     fn scan(&self, range: RawRange<'_>, visit: &mut Visit<'_>) -> Result<(), Error> {
-        for item in self.lmdb.table.range(&self.transaction, &range).map_err(failed)? {
+        for item in self.lmdb.table.range(self.transaction()?, &range).map_err(failed)? {
             let (key, value) = item.map_err(failed)?;
             if visit(key, value)?.is_break() {
                 break;

@@ -65,3 +65,31 @@ fn filling_pages_loses_no_change_and_keeps_those_of_a_key_in_order() {
         assert_eq!(by_key(Filling::new(changes.clone(), 256)), by_key(changes), "case {case:o}");
     }
 }
+
+#[test]
+fn readers_write_to_no_file() {
+    let folder = tempfile::tempdir().unwrap();
+    let lmdb = Lmdb::open(folder.path(), 1 << 30).unwrap();
+    let locks = || std::fs::read(folder.path().join("lock.mdb")).unwrap();
+    for _ in 0..2 {
+        let before = locks();
+        for _ in 0..readers::KEPT * 2 {
+            let _point = lmdb.point().unwrap();
+            lmdb.get(b"key").unwrap();
+            assert!(locks() == before);
+        }
+        lmdb.commit(&mut [(RawKey::new(1, b"key"), Some(vec![1]))].into_iter()).unwrap();
+    }
+}
+
+#[test]
+fn a_point_from_before_a_commit_stays_as_it_was_and_is_nobodys_afterwards() {
+    let folder = tempfile::tempdir().unwrap();
+    let (lmdb, key) = (Lmdb::open(folder.path(), 1 << 30).unwrap(), RawKey::new(1, b"key"));
+    let points = || Vec::from_iter((0..readers::KEPT * 2).map(|_| lmdb.point().unwrap()));
+    let old = points();
+    lmdb.commit(&mut [(key, Some(vec![1]))].into_iter()).unwrap();
+    let new = points();
+    assert!(old.into_iter().all(|point| point.get(key.as_slice()).unwrap().is_none()));
+    assert!(new.iter().chain(&points()).all(|point| point.get(key.as_slice()).unwrap().is_some()));
+}
