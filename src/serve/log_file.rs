@@ -20,7 +20,7 @@ pub(super) struct Rotation {
     pub files_max: i64,
 }
 
-/// Written to as events come: there is no queue that could grow.
+/// Written to as events come.
 pub(super) struct LogFile {
     path: PathBuf,
     rotation: Rotation,

@@ -5,7 +5,6 @@ use std::io::{self, Write as _};
 use std::os::fd::AsFd as _;
 use std::path::PathBuf;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, Ordering};
 
 use tracing_subscriber::fmt::MakeWriter;
 use tracing_subscriber::layer::SubscriberExt as _;
@@ -13,6 +12,7 @@ use tracing_subscriber::util::SubscriberInitExt as _;
 use tracing_subscriber::{EnvFilter, Layer as _, reload};
 
 use super::log_file::{LogFile, Rotation};
+use super::outlet::Outlet;
 use crate::cli::env::Env;
 use crate::cli::failure::Failure;
 use crate::cli::server::Args;
@@ -89,6 +89,7 @@ impl LogOptions {
 
 /// The process's log, at work.
 pub(super) struct Logging {
+    sink: Sink,
     file: Option<Arc<LogFile>>,
     is_level_fixed: bool,
 }
@@ -110,11 +111,7 @@ impl Logging {
             true => io::stdout().as_fd().try_clone_to_owned()?,
             false => io::stderr().as_fd().try_clone_to_owned()?,
         };
-        let sink = Sink {
-            console: File::from(console),
-            file: file.clone(),
-            has_failed: AtomicBool::new(false),
-        };
+        let sink = Sink::start(File::from(console), file.clone())?;
         let from_environment = EnvFilter::try_from_default_env().ok();
         let is_level_fixed = options.is_level_fixed || from_environment.is_some();
         let filter = from_environment.unwrap_or_else(|| EnvFilter::new(directives(options.level)));
@@ -123,7 +120,7 @@ impl Logging {
             // After the subscriber is gone there is nothing to filter.
             drop(reloaded.reload(EnvFilter::new(directives)));
         });
-        let events = tracing_subscriber::fmt::layer().with_ansi(false).with_writer(sink);
+        let events = tracing_subscriber::fmt::layer().with_ansi(false).with_writer(sink.clone());
         let events = match options.format {
             LogFormat::Standard => events.boxed(),
             LogFormat::Json => events.json().boxed(),
@@ -132,7 +129,7 @@ impl Logging {
         let watched = WatchLayer.with_filter(WatchFilter);
         let registry = tracing_subscriber::registry().with(events.with_filter(filter));
         drop(registry.with(watched).try_init());
-        Ok(Self { file, is_level_fixed })
+        Ok(Self { sink, file, is_level_fixed })
     }
 
     /// Takes over what the configuration says at this time, unless a flag or `RUST_LOG` holds.
@@ -152,40 +149,47 @@ impl Logging {
     }
 }
 
+impl Drop for Logging {
+    fn drop(&mut self) {
+        drop((&self.sink).flush());
+    }
+}
+
 fn wrong(what: &str, word: &str) -> String {
     format!("`{word}` is no log {what}: see `server -help`")
 }
 
 /// Gets every event whole, in one call.
-struct Sink {
-    console: File,
-    file: Option<Arc<LogFile>>,
-    has_failed: AtomicBool,
-}
+#[derive(Clone)]
+struct Sink(Vec<Outlet>);
 
 impl Sink {
-    /// A log that cannot be written ends no server; it is said once, until it can be again.
-    fn write_to_file(&self, event: &[u8]) {
-        let Some(file) = &self.file else { return };
-        let result = file.write(event);
-        let has_failed = self.has_failed.swap(result.is_err(), Ordering::Relaxed);
-        if let Err(error) = result
-            && !has_failed
-        {
-            drop(writeln!(&self.console, "the log file cannot be written: {error}"));
-        }
+    fn start(mut console: File, file: Option<Arc<LogFile>>) -> io::Result<Self> {
+        // Whoever closed the console does not read it.
+        let console = Outlet::start("console", move |event| drop(console.write_all(event)))?;
+        let Some(file) = file else { return Ok(Self(vec![console])) };
+        let (told, mut has_failed) = (console.clone(), false);
+        // A log that cannot be written ends no server; it is said once, until it can be again.
+        let file = Outlet::start("log_file", move |event| {
+            let result = file.write(event);
+            if !std::mem::replace(&mut has_failed, result.is_err())
+                && let Err(error) = result
+            {
+                told.write(format!("the log file cannot be written: {error}\n").as_bytes());
+            }
+        })?;
+        Ok(Self(vec![file, console]))
     }
 }
 
 impl io::Write for &Sink {
     fn write(&mut self, event: &[u8]) -> io::Result<usize> {
-        self.write_to_file(event);
-        // Whoever closed the console does not read it.
-        drop((&self.console).write_all(event));
+        self.0.iter().for_each(|outlet| outlet.write(event));
         Ok(event.len())
     }
 
     fn flush(&mut self) -> io::Result<()> {
+        self.0.iter().for_each(Outlet::flush);
         Ok(())
     }
 }

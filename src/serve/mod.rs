@@ -5,6 +5,7 @@ mod dev;
 mod dev_tls;
 mod log_file;
 mod logging;
+mod outlet;
 mod pid_file;
 mod three;
 

@@ -64,19 +64,17 @@ fn a_log_file_that_fails_is_told_once_on_the_console() {
     let rotation = Rotation { bytes_max: 1, age_max: Duration::ZERO, files_max: 0 };
     let path = folder.path().join("a.log");
     let file = LogFile::open(&path, rotation, Arc::new(SystemClock)).unwrap();
-    let sink = Sink {
-        console: File::create(&console).unwrap(),
-        file: Some(Arc::new(file)),
-        has_failed: AtomicBool::new(false),
-    };
+    let sink = Sink::start(File::create(&console).unwrap(), Some(Arc::new(file))).unwrap();
     (&sink).write_all(b"1\n").unwrap();
+    (&sink).flush().unwrap();
     // What cannot be put aside is written on.
     std::fs::remove_file(&path).unwrap();
     (&sink).write_all(b"2\n").unwrap();
     (&sink).write_all(b"3\n").unwrap();
+    (&sink).flush().unwrap();
     let text = std::fs::read_to_string(&console).unwrap();
-    let lines: Vec<_> = text.lines().collect();
-    assert!(lines[1].starts_with("the log file cannot be written: "), "{text}");
-    assert_eq!([lines[0], lines[2], lines[3]], ["1", "2", "3"]);
-    assert_eq!(lines.len(), 4);
+    let is_complaint = |line: &&str| line.starts_with("the log file cannot be written: ");
+    let (complaints, events): (Vec<_>, Vec<_>) = text.lines().partition(is_complaint);
+    assert_eq!(events, ["1", "2", "3"]);
+    assert_eq!(complaints.len(), 1);
 }
