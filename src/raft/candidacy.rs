@@ -3,7 +3,7 @@
 //! A node that has just started cannot know what lease it gave a leader before: until the longest
 //! election timeout is over it grants no vote and does not stand. A sealed node stands only when
 //! there has been no leader for long, as a caretaker: it replicates until an unsealed node can
-//! lead.
+//! lead. So does one that is stalled.
 
 use std::sync::{Mutex, PoisonError};
 use std::time::Duration;
@@ -12,6 +12,15 @@ use tokio::sync::{Notify, watch};
 use tokio::time::Instant;
 
 use super::config::Timing;
+
+/// What hangs, of a node that still talks to the others.
+#[derive(Clone, Copy, Debug, Eq, PartialEq)]
+pub enum Stall {
+    /// Neither entries nor votes are saved.
+    Disk,
+    /// No request runs.
+    Requests,
+}
 
 pub(super) struct Candidacy {
     /// Until then votes are refused.
@@ -22,6 +31,7 @@ pub(super) struct Candidacy {
     silence_min: Duration,
     heard_again: Notify,
     candidate: watch::Sender<bool>,
+    stall: Mutex<Option<Stall>>,
     /// Since a leader was last heard, one has wanted to lead whose log was behind this node's.
     is_ahead: watch::Sender<bool>,
 }
@@ -45,12 +55,21 @@ impl Candidacy {
             silence_min: timing.heartbeat * 2,
             heard_again: Notify::new(),
             candidate: watch::Sender::new(false),
+            stall: Mutex::default(),
             is_ahead: watch::Sender::new(false),
         }
     }
 
     pub(super) fn set_candidate(&self, candidate: bool) {
         self.candidate.send_replace(candidate);
+    }
+
+    pub(super) fn set_stall(&self, stall: Option<Stall>) -> Option<Stall> {
+        std::mem::replace(&mut self.stall.lock().unwrap_or_else(PoisonError::into_inner), stall)
+    }
+
+    pub(super) fn stall(&self) -> Option<Stall> {
+        *self.stall.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     pub(super) fn changes(&self) -> watch::Receiver<bool> {
@@ -115,12 +134,12 @@ impl Candidacy {
     }
 
     pub(super) fn accepts_transfer(&self) -> bool {
-        *self.candidate.borrow()
+        *self.candidate.borrow() && self.stall().is_none()
     }
 
     /// Whether it may stand of its own accord.
     pub(super) fn may_stand(&self) -> bool {
-        Instant::now() >= self.guarded_until && (*self.candidate.borrow() || self.is_leaderless())
+        Instant::now() >= self.guarded_until && (self.accepts_transfer() || self.is_leaderless())
     }
 }
 

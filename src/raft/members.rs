@@ -13,6 +13,8 @@ use openraft::raft::Precondition;
 use tokio::time::Instant;
 
 use super::RaftLog;
+use super::candidacy::Stall;
+use super::departure::{Spare, spare_now};
 use super::following::Lead;
 use super::peers::NodeStatus;
 use super::types::{NodeInfo, TypeConfig};
@@ -155,6 +157,9 @@ impl RaftLog {
     pub fn is_isolated(&self) -> bool {
         let heard = self.statuses.since_contact();
         let heard = if self.is_leader() { heard } else { heard.min(self.since_leader()) };
+        // Whoever cannot save a vote can follow no new leader, however well it hears that.
+        let cannot_follow = self.candidacy.stall() == Some(Stall::Disk);
+        let heard = if cannot_follow { heard.max(self.since_quorum()) } else { heard };
         if heard < self.options.timing.isolated_after() {
             return false;
         }
@@ -266,11 +271,18 @@ impl RaftLog {
         self.settled(change).await
     }
 
-    /// The voter that could lead at once: unsealed, with disk space, in contact, and with the
+    /// The voter that could lead at once: unsealed, not stalled, with disk space, in contact, and with the
     /// longest log.
     pub fn successor(&self) -> Option<u64> {
         let committed = self.progress().committed.unwrap_or_default();
         ablest(&self.configuration(), (self.id, committed), self.options.timing.election_max)
+    }
+
+    /// One whose disk hangs can give no vote. Where that would be needed it leads on, and answers reads.
+    fn can_be_replaced(&self) -> bool {
+        let heartbeat = self.options.timing.heartbeat;
+        self.candidacy.stall() != Some(Stall::Disk)
+            || spare_now(&self.raft, &self.statuses, self.id, heartbeat) == Spare::Now
     }
 
     /// Hands leadership to `to` and waits until another node leads, for at most one election
@@ -406,7 +418,7 @@ impl RaftLog {
     }
 }
 
-/// While this node leads: finishes changes that were left half done, and where it is sealed, hands
+/// While this node leads: finishes changes that were left half done, and where it is sealed or stalled, hands
 /// over as soon as another node can lead.
 pub(super) async fn care(raft: Weak<RaftLog>, every: Duration) {
     let mut was_followed = false;
@@ -427,11 +439,12 @@ pub(super) async fn care(raft: Weak<RaftLog>, every: Duration) {
         raft.finish_change_if_idle().await;
         if raft.is_leader()
             && !raft.candidacy.accepts_transfer()
+            && raft.can_be_replaced()
             && let Some(to) = raft.successor()
         {
             match raft.transfer_leader(to).await {
-                Ok(()) => tracing::info!(to, "a sealed node has handed over"),
-                Err(error) => tracing::info!(to, %error, "a sealed node cannot hand over yet"),
+                Ok(()) => tracing::info!(to, "a node that cannot serve has handed over"),
+                Err(error) => tracing::info!(to, %error, "this node cannot hand over yet"),
             }
         }
     }
@@ -479,7 +492,7 @@ fn ablest(members: &[Member], (own, committed): (u64, u64), recent: Duration) ->
             && member.voter
             && committed.saturating_sub(member.matched.unwrap_or_default()) <= CAUGHT_UP
             && member.silent.is_some_and(|silent| silent <= recent)
-            && status.is_some_and(|status| !status.sealed && !status.disk_low)
+            && status.is_some_and(|status| !status.sealed && !status.disk_low && !status.stalled)
     };
     let able = members.iter().filter(is_able);
     able.max_by_key(|member| (member.matched, member.id)).map(|member| member.id)

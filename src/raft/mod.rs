@@ -32,6 +32,7 @@ mod types;
 mod watches;
 mod witness;
 
+pub use candidacy::Stall;
 pub use config::{Options, Profile, TRANSACTION_BYTES_MOST, Timing};
 pub use disk_state::DiskStateStore;
 pub use follower::FollowerLog;
@@ -119,6 +120,7 @@ pub struct RaftLog {
 struct OwnStatus {
     unsealed: AtomicBool,
     disk_low: AtomicBool,
+    stalled: AtomicBool,
     disk_room: AtomicU64,
     authority: AtomicU64,
     clock: OnceLock<Arc<dyn Clock>>,
@@ -251,6 +253,12 @@ impl RaftLog {
     pub fn set_candidate(&self, candidate: bool) {
         self.own.unsealed.store(candidate, Ordering::Relaxed);
         self.candidacy.set_candidate(candidate);
+    }
+
+    /// What of this node hangs: meanwhile it is no candidate. Answers what was said before.
+    pub fn set_stall(&self, stall: Option<Stall>) -> Option<Stall> {
+        self.own.stalled.store(stall.is_some(), Ordering::Relaxed);
+        self.candidacy.set_stall(stall)
     }
 
     /// Whether this node is below its reserve of disk space. Writes are refused while too few
@@ -485,6 +493,7 @@ impl OwnStatus {
         NodeStatus {
             sealed: !self.unsealed.load(Ordering::Relaxed),
             disk_low: self.disk_low.load(Ordering::Relaxed),
+            stalled: self.stalled.load(Ordering::Relaxed),
             #[cfg(not(test))]
             feature_level: FEATURE_LEVEL,
             #[cfg(test)]

@@ -41,6 +41,8 @@ pub struct NodeStatus {
     pub sealed: bool,
     /// Below its reserve of disk space.
     pub disk_low: bool,
+    /// See [`super::Stall`].
+    pub stalled: bool,
     /// The newest format that it can read.
     pub feature_level: u32,
     /// Index of the last entry it has applied.
@@ -60,6 +62,7 @@ impl NodeStatus {
         proto::NodeStatus {
             sealed: self.sealed,
             disk_low: self.disk_low,
+            stalled: self.stalled,
             feature_level: self.feature_level,
             applied: self.applied,
             program: self.program.clone(),
@@ -128,6 +131,7 @@ impl Statuses {
         let status = NodeStatus {
             sealed: status.sealed,
             disk_low: status.disk_low,
+            stalled: status.stalled,
             feature_level: status.feature_level,
             applied: status.applied,
             program,

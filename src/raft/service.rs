@@ -102,6 +102,16 @@ impl RaftService {
         proto::AppendResponse { result: Some(result), status: Some((self.status)().encode()) }
     }
 
+    /// Raft answers only once all before is on disk. Where that hangs, the leader that this node knows leads all
+    /// the same, and requests can be forwarded to it.
+    fn hear_heartbeat(&self, request: &AppendEntriesRequest<TypeConfig>) {
+        if request.entries.is_empty()
+            && self.raft.server_metrics().borrow_watched().vote == request.vote
+        {
+            self.candidacy.hear();
+        }
+    }
+
     /// This node's vote and log, with no vote granted.
     fn refuse_vote(&self) -> proto::VoteResponse {
         let vote = self.raft.server_metrics().borrow_watched().vote;
@@ -140,10 +150,13 @@ impl raft_server::Raft for RaftService {
         let admitted = self.admit(&request)?;
         let refusal = Arc::new(Mutex::new(None));
         let handled = Handled::default();
-        let begun = handled.clone();
+        let (begun, hearer) = (handled.clone(), self.clone());
         let requests =
             decoded(admitted, self.statuses.clone(), request.into_inner(), refusal.clone())
-                .inspect(move |request| begun.begin(request));
+                .inspect(move |request| {
+                    begun.begin(request);
+                    hearer.hear_heartbeat(request);
+                });
         let service = self.clone();
         let answers = self.raft.stream_append(requests).map(move |result| {
             handled.end();

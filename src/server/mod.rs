@@ -47,6 +47,7 @@ mod sent_on;
 mod service;
 mod settings;
 mod signals;
+mod stalls;
 mod standing;
 mod start;
 mod stranded;

@@ -154,13 +154,14 @@ impl Replicated {
         serve(&raft, &cluster, handlers, listener, stopped)?;
         let role = follow_role(&raft)?;
         watch_load(&raft, &on_disk)?;
+        super::stalls::watch(&raft, log.clone(), &parts.options.timing)?;
         watch_disk(&raft, log, on_disk, path.clone())?;
         let marks = Marks::open(&path.join("node"));
         let standing = standing(&raft, &cluster, barrier, &marks);
         heed(&raft, standing.clone(), alarmed)?;
         raft.set_clock(clock.clone());
         let node = Self {
-            stranded: Stranded::watch(&raft, &parts.options.timing)?,
+            stranded: Stranded::watch(&raft, &parts.options.timing),
             raft,
             cluster,
             state,

@@ -7,10 +7,10 @@
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
+use tokio::runtime::Handle;
 use tokio::time::Instant;
 
 use super::patience::{HOLD_MAX, HOLD_MIN, ISOLATED_MAX};
-use super::replicated::StartError;
 use crate::raft::{RaftLog, Timing};
 
 pub(super) struct Stranded {
@@ -28,12 +28,11 @@ struct Seen {
 }
 
 impl Stranded {
-    /// Looks at `raft` as long as that runs.
-    pub(super) fn watch(raft: &Arc<RaftLog>, timing: &Timing) -> Result<Arc<Self>, StartError> {
-        let runtime = raft.runtime().ok_or("raft has no runtime")?;
+    /// Looks at `raft` as long as that lives, from the caller's runtime: raft's own threads may be what hangs.
+    pub(super) fn watch(raft: &Arc<RaftLog>, timing: &Timing) -> Arc<Self> {
         let (raft, stranded) = (Arc::downgrade(raft), Arc::new(Self::new(timing)));
         let watched = stranded.clone();
-        drop(runtime.spawn(async move {
+        drop(Handle::current().spawn(async move {
             while let Some(is_stranded) =
                 raft.upgrade().map(|raft| raft.is_leader() && is_lost(&raft))
             {
@@ -41,7 +40,7 @@ impl Stranded {
                 tokio::time::sleep(LOOK_PAUSE).await;
             }
         }));
-        Ok(stranded)
+        stranded
     }
 
     fn new(timing: &Timing) -> Self {

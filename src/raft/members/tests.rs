@@ -27,6 +27,7 @@ fn whoever_has_most_of_the_log_and_can_lead_at_once_succeeds() {
         (Member { silent: None, ..able(4, 100) }, Some(3)),
         (Member { status: None, ..able(4, 100) }, Some(3)),
         (with(NodeStatus { sealed: true, ..NodeStatus::default() }), Some(3)),
+        (with(NodeStatus { stalled: true, ..NodeStatus::default() }), Some(3)),
         (with(NodeStatus { disk_low: true, ..NodeStatus::default() }), Some(3)),
     ] {
         let members = [able(1, 200), able(2, 80), able(3, 90), fourth];

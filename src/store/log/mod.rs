@@ -190,6 +190,11 @@ impl SegmentLog {
         self.0.core.flushed.clone()
     }
 
+    /// Whether a write or a sync is under way at this moment.
+    pub fn is_writing(&self) -> bool {
+        self.0.core.writer.try_lock().is_err()
+    }
+
     /// `checkpoint_bytes` is the room that the next checkpoint may need.
     ///
     /// # Errors

@@ -1,0 +1,101 @@
+//! Notices that a part of this node hangs while raft's threads run on. To the others such a leader seems well, so
+//! it has to make way by itself.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use tokio::runtime::Handle;
+use tokio::task::JoinHandle;
+
+use super::replicated::StartError;
+use crate::raft::{RaftLog, Stall, Timing};
+use crate::store::SegmentLog;
+
+/// Looks at `log` and at the caller's runtime from raft's, as long as raft runs.
+pub(super) fn watch(
+    raft: &Arc<RaftLog>,
+    log: SegmentLog,
+    timing: &Timing,
+) -> Result<(), StartError> {
+    let runtime = raft.runtime().ok_or("raft has no runtime")?;
+    let (raft, mut probe) = (Arc::downgrade(raft), Probe::new(Handle::current()));
+    let pause = STALLED_MIN.max(timing.election_max) / LOOKS;
+    drop(runtime.spawn(async move {
+        let (mut disk, mut requests) = (Standstill::default(), Standstill::default());
+        loop {
+            tokio::time::sleep(pause).await;
+            let Some(raft) = raft.upgrade() else { return };
+            let writing = log.is_writing().then(|| log.flushed().index());
+            let stall = match (disk.look(writing), requests.look(probe.waiting())) {
+                (true, _) => Some(Stall::Disk),
+                (false, true) => Some(Stall::Requests),
+                (false, false) => None,
+            };
+            if raft.set_stall(stall) != stall {
+                tell(stall);
+            }
+        }
+    }));
+    Ok(())
+}
+
+fn tell(stall: Option<Stall>) {
+    let what = match stall {
+        Some(Stall::Disk) => "a write to the data disk does not return",
+        Some(Stall::Requests) => "no thread of the requests runs",
+        None => return tracing::info!("this node is stalled no more"),
+    };
+    tracing::error!("this node is stalled, and leaves the lead to others: {what}");
+}
+
+/// Counts looks, not time: a process that was frozen as a whole has no stall when it goes on.
+#[derive(Default)]
+struct Standstill<T> {
+    progress: Option<T>,
+    looks: u32,
+}
+
+impl<T: PartialEq> Standstill<T> {
+    /// Whether it has lasted. `progress` is `None` where nothing waits to be done.
+    fn look(&mut self, progress: Option<T>) -> bool {
+        let stands = progress.is_some() && progress == self.progress;
+        self.looks = if stands { self.looks.saturating_add(1) } else { 0 };
+        self.progress = progress;
+        self.looks >= LOOKS
+    }
+}
+
+/// An empty task, one at a time.
+struct Probe {
+    runtime: Handle,
+    task: JoinHandle<()>,
+}
+
+impl Probe {
+    fn new(runtime: Handle) -> Self {
+        Self { task: runtime.spawn(async {}), runtime }
+    }
+
+    /// While it has not run: how long all workers have reported to have worked. That grows where it only
+    /// waits behind many requests, with which another leader would do no better.
+    fn waiting(&mut self) -> Option<Duration> {
+        if self.task.is_finished() {
+            self.task = self.runtime.spawn(async {});
+            return None;
+        }
+        let metrics = self.runtime.metrics();
+        Some(
+            (0..metrics.num_workers())
+                .map(|worker| metrics.worker_total_busy_duration(worker))
+                .sum(),
+        )
+    }
+}
+
+/// Far beyond a slow sync, and far below the 30 s in which a proxy may send a request again.
+const STALLED_MIN: Duration = Duration::from_secs(5);
+
+const LOOKS: u32 = 20;
+
+#[cfg(test)]
+mod tests;

@@ -1,0 +1,102 @@
+"""A part of a node hangs, and the rest runs on. Disks that do are among the faults of chaos."""
+
+import contextlib
+import ctypes
+import os
+import pathlib
+import socket
+import tempfile
+import time
+import unittest
+
+from cluster import Cluster
+from harness import Case, wait_for
+
+# ptrace(2), waitpid(2)
+SEIZE, INTERRUPT, DETACH = 0x4206, 0x4207, 17
+WAIT_FOR_THREADS = 0x40000000
+
+
+@contextlib.contextmanager
+def stopped(node, name):
+    """Its threads whose name begins so."""
+    ptrace = ctypes.CDLL(None).ptrace
+    tasks = pathlib.Path(f"/proc/{node.process.popen.pid}/task")
+    with contextlib.ExitStack() as resumed:
+        count = refused = 0
+        for task in tasks.iterdir():
+            # An idle one may end meanwhile.
+            with contextlib.suppress(FileNotFoundError, ProcessLookupError):
+                if not (task / "comm").read_text().startswith(name):
+                    continue
+                thread = int(task.name)
+                if ptrace(SEIZE, thread, None, None):
+                    refused += 1
+                    continue
+                resumed.callback(ptrace, DETACH, thread, None, None)
+                ptrace(INTERRUPT, thread, None, None)
+                os.waitpid(thread, WAIT_FOR_THREADS)
+                count += 1
+        if refused and not count:
+            raise unittest.SkipTest("to stop a thread of the server needs CAP_SYS_PTRACE")
+        assert count, f"no thread is named {name}"
+        yield
+
+
+class Stalls(Case):
+    def start(self, profile="lan"):
+        self.cluster = Cluster(tempfile.mkdtemp(dir=self.folder), profile=profile)
+        self.addCleanup(self.cluster.stop)
+        self.cluster.start()
+        kv = {"type": "kv", "options": {"version": "2"}}
+        self.expect(self.cluster.active().write("sys/mounts/kv", kv), 204)
+        return self.cluster.active(), self.cluster.standbys()
+
+    def write(self, node):
+        return self.expect(node.write("kv/data/a", {"data": {"a": "b"}}), 200).data()["version"]
+
+    def test_an_active_node_whose_requests_do_not_run_makes_way_and_a_write_counts_once(self):
+        active, [standby, _] = self.start()
+        with stopped(active, "tokio"):
+            self.assertEqual(self.write(standby), 1)
+        self.assertEqual(self.write(active.ready()), 2)
+
+    def test_an_active_node_whose_raft_does_not_run_lets_its_clients_go(self):
+        active, _ = self.start()
+        with stopped(active, "raft"):
+            answer = active.write("kv/data/a", {"data": {"a": "b"}})
+            # 200 where another had just become active.
+            self.assertIn(answer.status, (200, 503))
+            self.assertNotIn("max_request_duration", str(answer))
+
+    def test_a_standby_whose_log_is_not_written_goes_on_forwarding(self):
+        # A vote could not be written: a busy machine must cause no election.
+        _, [standby, _] = self.start("wan")
+        with stopped(standby, "log-writer"):
+            # Longer than a leader that is not heard counts as one.
+            until = time.monotonic() + 14
+            wait_for("that time", lambda: self.write(standby) and time.monotonic() > until)
+
+    def test_a_log_that_nobody_reads_stops_no_request_and_tells_what_it_has_lost(self):
+        folder = tempfile.mkdtemp(dir=self.folder)
+        os.mkfifo(f"{folder}/pipe")
+        pipe = os.open(f"{folder}/pipe", os.O_RDWR | os.O_NONBLOCK)
+        self.addCleanup(os.close, pipe)
+        logged = f'log_level = "debug"\nlog_file = "{folder}/pipe"\n'
+        cluster = Cluster(folder, 1, more_configuration=logged)
+        self.addCleanup(cluster.stop)
+        node = cluster.start().active()
+        # Each is an event.
+        for _ in range(3000):
+            with socket.create_connection(("127.0.0.1", node.port), 30) as connection:
+                connection.sendall(b"\0 no HTTP\r\n\r\n")
+                connection.recv(1024)
+        self.expect(node.read("sys/mounts"), 200)
+        read = bytearray()
+
+        def tells():
+            with contextlib.suppress(BlockingIOError):
+                read.extend(os.read(pipe, 1 << 20))
+            return b"events were not taken in time lost=" in read
+
+        wait_for("the log to tell", tells)
