@@ -81,6 +81,9 @@ struct Arguments {
     /// No further fault after this time.
     #[arg(long, default_value_t = 600)]
     seconds: u64,
+    /// Nodes stay struck for so many seconds more: 130 outlasts a request, and the log's memory of it.
+    #[arg(long, default_value_t = 0, value_parser = clap::value_parser!(u64).range(..=86_400))]
+    longer: u64,
     /// Keeps the nodes' folders, also where all is well.
     #[arg(long)]
     keep: bool,
@@ -245,7 +248,7 @@ async fn run(
     let watch = progress::Watch::begin(cluster);
     let closely = (!arguments.figures).then(|| random.next());
     let writers = workload.run(arguments.writers, closely);
-    let time = Duration::from_secs(arguments.seconds);
+    let times = (Duration::from_secs(arguments.seconds), Duration::from_secs(arguments.longer));
     let told = |number: u64, effect: &Effect| {
         let line = format!(
             "{:7.1?} {:3} {}: outage {:.0?}, healed after {:.1?}, {} elections, stalls of {:.0?}",
@@ -261,7 +264,7 @@ async fn run(
         faults.0.borrow_mut().push(line);
     };
     let planned = (&plan, arguments.count);
-    let effects = nemesis::run(cluster, &workload, &mut random, planned, time, told).await;
+    let effects = nemesis::run(cluster, &workload, &mut random, planned, times, told).await;
     // A fault that has not healed is why they would not end.
     workload
         .stop(writers)

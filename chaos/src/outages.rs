@@ -117,7 +117,8 @@ impl Side {
         self.workload.served_since(self.workload.now(), Doors::All, START_MAX).await?;
         let leader = self.cluster.active().await?;
         let before = self.seen(&leader.name);
-        let happened = once(&self.cluster, &self.workload, random, (fault, None)).await;
+        let happened =
+            once(&self.cluster, &self.workload, random, (fault, None), Duration::ZERO).await;
         // There the node that stepped down may be elected again, and nobody else ever leads.
         if let (Err(error), Product::OpenBao, Fault::StepDown) = (&happened, self.product, fault) {
             println!("{:7.1?} {} {fault}: not counted: {error}", self.workload.now(), self.name);

@@ -43,13 +43,10 @@ impl Disk {
         self.mount().await
     }
 
-    /// Whoever writes waits until [`Self::thaw`].
-    pub(crate) async fn freeze(&self) -> Result<(), String> {
-        run("fsfreeze", &["--freeze", &self.path]).await.map(drop)
-    }
-
-    pub(crate) async fn thaw(&self) -> Result<(), String> {
-        run("fsfreeze", &["--unfreeze", &self.path]).await.map(drop)
+    /// Whoever writes waits as long as what this answers lives.
+    pub(crate) async fn freeze(&self) -> Result<Frozen<'_>, String> {
+        let frozen = Frozen(self);
+        run("fsfreeze", &["--freeze", &self.path]).await.map(|_| frozen)
     }
 
     /// To the last block.
@@ -70,6 +67,16 @@ impl Disk {
 
     fn filler(&self) -> PathBuf {
         self.folder.join("filler")
+    }
+}
+
+/// Thaws however a run ends: a process that waits for a frozen disk cannot even be killed.
+pub(crate) struct Frozen<'a>(&'a Disk);
+
+impl Drop for Frozen<'_> {
+    fn drop(&mut self) {
+        // It tells its own errors.
+        drop(std::process::Command::new("fsfreeze").args(["--unfreeze", &self.0.path]).status());
     }
 }
 

@@ -1,5 +1,6 @@
 //! Disks that lose power, fill, hang and fail.
 
+use std::cell::RefCell;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -72,9 +73,9 @@ pub(super) async fn slow(scene: &mut Scene<'_>) -> Result<Effect, String> {
         for node in &victims {
             for pause in &pauses {
                 let begun = Instant::now();
-                disk(node)?.freeze().await?;
+                let frozen = disk(node)?.freeze().await?;
                 sleep(*pause).await;
-                disk(node)?.thaw().await?;
+                drop(frozen);
                 longest = longest.max(begun.elapsed());
                 sleep(*pause / 4).await;
             }
@@ -84,6 +85,40 @@ pub(super) async fn slow(scene: &mut Scene<'_>) -> Result<Effect, String> {
     let mut effect = scene.strike(&victims, 0..100, strike, async || Ok(())).await?;
     effect.spares_leader |= longest < heartbeat;
     Ok(effect)
+}
+
+/// It has to make way: what it commits without its disk only fills its memory.
+pub(super) async fn hung_of_leader(scene: &mut Scene<'_>) -> Result<Effect, String> {
+    let victims = scene.leader().await?;
+    hang(scene, &victims, &victims).await
+}
+
+/// Not even its own clients may notice.
+pub(super) async fn hung_of_standby(scene: &mut Scene<'_>) -> Result<Effect, String> {
+    let hung = scene.standby().await?;
+    hang(scene, &hung, &[]).await
+}
+
+/// As a volume that takes no more writes: the node lives, and talks.
+async fn hang(
+    scene: &mut Scene<'_>,
+    hung: &[Arc<Node>],
+    victims: &[Arc<Node>],
+) -> Result<Effect, String> {
+    let all_frozen = RefCell::new(Vec::new());
+    let strike = async || {
+        for node in hung {
+            let frozen = disk(node)?.freeze().await?;
+            all_frozen.borrow_mut().push(frozen);
+            node.until("not to be active", async || Ok(node.health().await != Some(200))).await?;
+        }
+        Ok(())
+    };
+    let heal = async || {
+        drop(all_frozen.take());
+        Ok(())
+    };
+    scene.strike(victims, 0..4000, strike, heal).await
 }
 
 /// One full disk of several stops nobody.

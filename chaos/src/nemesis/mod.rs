@@ -54,6 +54,10 @@ pub(crate) enum Fault {
     /// The leader reaches no other node, but clients reach it.
     IsolateLeader,
     IsolateStandby,
+    /// No node reaches another.
+    IsolateAll,
+    /// The leader reaches one node too few for a quorum: none of three, one of five.
+    Minority,
     /// The leader hears the others, or they hear it.
     OneWay,
     /// Two halves reach each other through one node.
@@ -76,6 +80,9 @@ pub(crate) enum Fault {
     PowerCutOfOne,
     DiskFails,
     SlowDisk,
+    /// No write to the leader's disk returns, nor fails.
+    HungDiskOfLeader,
+    HungDiskOfStandby,
     FullDisk,
 }
 
@@ -94,6 +101,8 @@ impl Fault {
         match self {
             Self::IsolateLeader
             | Self::IsolateStandby
+            | Self::IsolateAll
+            | Self::Minority
             | Self::OneWay
             | Self::Bridge
             | Self::SlowWire => machine.has_network,
@@ -101,6 +110,8 @@ impl Fault {
             | Self::PowerCutOfOne
             | Self::DiskFails
             | Self::SlowDisk
+            | Self::HungDiskOfLeader
+            | Self::HungDiskOfStandby
             | Self::FullDisk => machine.has_disks,
             Self::ClockAhead | Self::ClockBehind => machine.has_clocks,
             _ => true,
@@ -114,10 +125,12 @@ impl Fault {
             Self::PauseLeader
                 | Self::Hogs
                 | Self::IsolateLeader
+                | Self::Minority
                 | Self::OneWay
                 | Self::SlowWire
                 | Self::DiskFails
                 | Self::SlowDisk
+                | Self::HungDiskOfLeader
                 | Self::FullDisk
         )
     }
@@ -131,8 +144,10 @@ impl Fault {
                 | Self::IsolateLeader
                 | Self::IsolateStandby
                 | Self::OneWay
+                | Self::Minority
                 | Self::Bridge
                 | Self::SlowWire
+                | Self::HungDiskOfLeader
         )
     }
 
@@ -153,6 +168,8 @@ impl Fault {
             Self::Hogs => pause::hogs(scene).await,
             Self::IsolateLeader => wire::isolate_leader(scene).await,
             Self::IsolateStandby => wire::isolate_standby(scene).await,
+            Self::IsolateAll => wire::isolate_all(scene).await,
+            Self::Minority => wire::minority(scene).await,
             Self::OneWay => wire::one_way(scene).await,
             Self::Bridge => wire::bridge(scene).await,
             Self::SlowWire => wire::slow(scene).await,
@@ -169,6 +186,8 @@ impl Fault {
             Self::PowerCutOfOne => disk::power_cut_of_one(scene).await,
             Self::DiskFails => disk::fails(scene).await,
             Self::SlowDisk => disk::slow(scene).await,
+            Self::HungDiskOfLeader => disk::hung_of_leader(scene).await,
+            Self::HungDiskOfStandby => disk::hung_of_standby(scene).await,
             Self::FullDisk => disk::full(scene).await,
         }
     }
@@ -273,10 +292,12 @@ pub(crate) async fn once(
     workload: &Workload,
     random: &mut Random,
     (fault, amid): (Fault, Option<Fault>),
+    longer: Duration,
 ) -> Result<Effect, String> {
     let before = cluster.term().await;
     let _: Duration = cluster.stalls.take();
-    let mut effect = fault.happen(&mut Scene { fault, amid, cluster, workload, random }).await?;
+    let mut scene = Scene { fault, amid, longer, cluster, workload, random };
+    let mut effect = fault.happen(&mut scene).await?;
     effect.amid = amid;
     effect.elections = cluster.term().await.saturating_sub(before);
     effect.stall = cluster.stalls.take();
@@ -289,7 +310,7 @@ pub(crate) async fn run(
     workload: &Workload,
     random: &mut Random,
     (plan, count): (&Plan, u64),
-    time: Duration,
+    (time, longer): (Duration, Duration),
     told: impl Fn(u64, &Effect),
 ) -> Result<Vec<Effect>, String> {
     let deadline = Instant::now() + time;
@@ -303,7 +324,7 @@ pub(crate) async fn run(
         // Each has choices of its own: one that takes more changes none of the next.
         let mut random = Random::new(random.next());
         let amid = if plan.overlaps { amid::choose(fault, &mut random) } else { None };
-        let effect = once(cluster, workload, &mut random, (fault, amid)).await;
+        let effect = once(cluster, workload, &mut random, (fault, amid), longer).await;
         let name = amid.map_or_else(|| fault.to_string(), |amid| format!("{fault} amid {amid}"));
         let effect = effect.map_err(|error| format!("fault {} ({name}): {error}", number + 1))?;
         told(number, &effect);

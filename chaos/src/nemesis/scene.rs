@@ -17,6 +17,8 @@ pub(super) struct Scene<'a> {
     pub(super) fault: Fault,
     /// What goes on while it strikes.
     pub(super) amid: Option<Fault>,
+    /// What is added to the time for which nodes stay struck.
+    pub(super) longer: Duration,
     pub(super) cluster: &'a Cluster,
     pub(super) workload: &'a Workload,
     pub(super) random: &'a mut Random,
@@ -59,7 +61,7 @@ impl<'a> Scene<'a> {
             sleep(SETTLED).await;
             outage = Some(workload.longest_gap(Doors::Calm));
         }
-        sleep(self.milliseconds(lasting)).await;
+        sleep(self.milliseconds(lasting) + self.longer).await;
         let ending = workload.now();
         workload.victims_return();
         heal().await?;

@@ -17,6 +17,10 @@ pub(super) async fn isolate_standby(scene: &mut Scene<'_>) -> Result<Effect, Str
     isolate(scene, &victims).await
 }
 
+pub(super) async fn isolate_all(scene: &mut Scene<'_>) -> Result<Effect, String> {
+    isolate(scene, &scene.cluster.nodes).await
+}
+
 async fn isolate(scene: &mut Scene<'_>, victims: &[Arc<Node>]) -> Result<Effect, String> {
     let network = network(scene)?;
     let strike = async || {
@@ -48,13 +52,29 @@ pub(super) async fn one_way(scene: &mut Scene<'_>) -> Result<Effect, String> {
 /// Two halves reach each other through one node alone: the leader stays where a quorum sees it, and
 /// nobody deposes it in turn with another.
 pub(super) async fn bridge(scene: &mut Scene<'_>) -> Result<Effect, String> {
-    let (network, cluster) = (network(scene)?, scene.cluster);
+    let cluster = scene.cluster;
     let standbys = cluster.standbys().await?;
     // The side without the leader, which has to do without it.
     let victims: Vec<_> = standbys.iter().take(cluster.nodes.len() / 2).map(Arc::clone).collect();
     let Some(between) = standbys.last() else { return Err("no nodes".into()) };
+    part(scene, &victims, Some(between.number)).await
+}
+
+pub(super) async fn minority(scene: &mut Scene<'_>) -> Result<Effect, String> {
+    let mut victims = [scene.leader().await?, scene.cluster.standbys().await?].concat();
+    victims.truncate((scene.cluster.nodes.len() - 1) / 2);
+    part(scene, &victims, None).await
+}
+
+/// The victims reach each other, and of the others only the one `between`.
+async fn part(
+    scene: &mut Scene<'_>,
+    victims: &[Arc<Node>],
+    between: Option<usize>,
+) -> Result<Effect, String> {
+    let (network, cluster) = (network(scene)?, scene.cluster);
     let is_victim = |node: &Node| victims.iter().any(|victim| victim.number == node.number);
-    let others = cluster.nodes.iter().filter(|node| node.number != between.number);
+    let others = cluster.nodes.iter().filter(|node| Some(node.number) != between);
     let others: Vec<_> = others.filter(|node| !is_victim(node)).collect();
     let strike = async || {
         for (other, victim) in others.iter().flat_map(|o| victims.iter().map(move |v| (o, v))) {
@@ -63,7 +83,7 @@ pub(super) async fn bridge(scene: &mut Scene<'_>) -> Result<Effect, String> {
         }
         Ok(())
     };
-    scene.strike(&victims, LASTING, strike, async || network.heal().await).await
+    scene.strike(victims, LASTING, strike, async || network.heal().await).await
 }
 
 /// A narrow wire, on which packets are lost.
