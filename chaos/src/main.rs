@@ -248,7 +248,11 @@ async fn run(
     let watch = progress::Watch::begin(cluster);
     let closely = (!arguments.figures).then(|| random.next());
     let writers = workload.run(arguments.writers, closely);
-    let times = (Duration::from_secs(arguments.seconds), Duration::from_secs(arguments.longer));
+    let extent = nemesis::Extent {
+        count: arguments.count,
+        time: Duration::from_secs(arguments.seconds),
+        longer: Duration::from_secs(arguments.longer),
+    };
     let told = |number: u64, effect: &Effect| {
         let line = format!(
             "{:7.1?} {:3} {}: outage {:.0?}, healed after {:.1?}, {} elections, stalls of {:.0?}",
@@ -263,8 +267,7 @@ async fn run(
         println!("{line}");
         faults.0.borrow_mut().push(line);
     };
-    let planned = (&plan, arguments.count);
-    let effects = nemesis::run(cluster, &workload, &mut random, planned, times, told).await;
+    let effects = nemesis::run(cluster, &workload, &mut random, &plan, extent, told).await;
     // A fault that has not healed is why they would not end.
     workload
         .stop(writers)

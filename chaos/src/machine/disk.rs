@@ -73,6 +73,14 @@ impl Disk {
 /// Thaws however a run ends: a process that waits for a frozen disk cannot even be killed.
 pub(crate) struct Frozen<'a>(&'a Disk);
 
+impl Frozen<'_> {
+    pub(crate) async fn thaw(self) -> Result<(), String> {
+        run("fsfreeze", &["--unfreeze", &self.0.path]).await?;
+        std::mem::forget(self);
+        Ok(())
+    }
+}
+
 impl Drop for Frozen<'_> {
     fn drop(&mut self) {
         // It tells its own errors.

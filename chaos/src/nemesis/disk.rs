@@ -75,7 +75,7 @@ pub(super) async fn slow(scene: &mut Scene<'_>) -> Result<Effect, String> {
                 let begun = Instant::now();
                 let frozen = disk(node)?.freeze().await?;
                 sleep(*pause).await;
-                drop(frozen);
+                frozen.thaw().await?;
                 longest = longest.max(begun.elapsed());
                 sleep(*pause / 4).await;
             }
@@ -115,7 +115,9 @@ async fn hang(
         Ok(())
     };
     let heal = async || {
-        drop(all_frozen.take());
+        for frozen in all_frozen.take() {
+            frozen.thaw().await?;
+        }
         Ok(())
     };
     scene.strike(victims, 0..4000, strike, heal).await

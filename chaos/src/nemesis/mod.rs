@@ -304,13 +304,24 @@ pub(crate) async fn once(
     Ok(effect)
 }
 
+/// How much of a plan is run.
+#[derive(Clone, Copy)]
+pub(crate) struct Extent {
+    /// Of faults, at most.
+    pub(crate) count: u64,
+    /// After it none begins.
+    pub(crate) time: Duration,
+    /// What is added to the time for which nodes stay struck.
+    pub(crate) longer: Duration,
+}
+
 /// As many faults as asked for, or as there is time for, each after the one before has healed.
 pub(crate) async fn run(
     cluster: &Cluster,
     workload: &Workload,
     random: &mut Random,
-    (plan, count): (&Plan, u64),
-    (time, longer): (Duration, Duration),
+    plan: &Plan,
+    Extent { count, time, longer }: Extent,
     told: impl Fn(u64, &Effect),
 ) -> Result<Vec<Effect>, String> {
     let deadline = Instant::now() + time;
