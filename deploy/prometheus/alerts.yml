@@ -19,6 +19,14 @@ groups:
           summary: "{{ $labels.instance }} is sealed"
           description: "It replicates and votes, but cannot serve or take over. Give it a threshold of shares: strongroom operator unseal."
           runbook: deploy/runbooks/lost-one-node.md
+      - alert: StrongroomStalled
+        expr: vault_stalled == 1
+        for: 30s
+        labels: {severity: page}
+        annotations:
+          summary: "a part of {{ $labels.instance }} hangs"
+          description: "It cannot take over, and the cluster may not survive the loss of another. Its log says what hangs: most often the data disk."
+          runbook: deploy/runbooks/lost-one-node.md
       - alert: StrongroomNoActive
         expr: (sum by (job) (vault_core_active) or sum by (job) (up{job="strongroom"}) * 0) == 0
         for: 15s
@@ -83,8 +91,8 @@ groups:
         for: 1m
         labels: {severity: page}
         annotations:
-          summary: "the leader does not hear of {{ $labels.node_id }}"
-          description: "Its process, its cluster_addr or the network between them."
+          summary: "the leader does not hear of {{ $labels.node_id }}, or that is stalled"
+          description: "Its process, its disk, its cluster_addr or the network between them."
           runbook: deploy/runbooks/lost-one-node.md
       - alert: StrongroomNoFailureTolerance
         expr: max by (job) (vault_autopilot_failure_tolerance) < 1

@@ -184,6 +184,23 @@ tests:
               summary: "500 requests wait on b for an active node"
               description: "They get 503 when their time is over."
               runbook: deploy/runbooks/lost-two-nodes.md
+  - name: a node that stays stalled, and one that was for a moment
+    interval: 10s
+    input_series:
+      - {series: 'vault_stalled{job="strongroom",instance="a"}', values: "1x1 0x30"}
+      - {series: 'vault_stalled{job="strongroom",instance="b"}', values: "1x30"}
+    alert_rule_test:
+      - eval_time: 10s
+        alertname: StrongroomStalled
+        exp_alerts: []
+      - eval_time: 1m
+        alertname: StrongroomStalled
+        exp_alerts:
+          - exp_labels: {severity: page, job: strongroom, instance: b}
+            exp_annotations:
+              summary: "a part of b hangs"
+              description: "It cannot take over, and the cluster may not survive the loss of another. Its log says what hangs: most often the data disk."
+              runbook: deploy/runbooks/lost-one-node.md
   - name: a voter that the leader does not hear of
     interval: 10s
     input_series:
@@ -198,8 +215,8 @@ tests:
         exp_alerts:
           - exp_labels: {severity: page, job: strongroom, instance: a, node_id: n3}
             exp_annotations:
-              summary: "the leader does not hear of n3"
-              description: "Its process, its cluster_addr or the network between them."
+              summary: "the leader does not hear of n3, or that is stalled"
+              description: "Its process, its disk, its cluster_addr or the network between them."
               runbook: deploy/runbooks/lost-one-node.md
   - name: a cluster that the next loss stops
     interval: 1m

@@ -85,7 +85,9 @@ pub(super) fn spare_now(raft: &Raft, statuses: &Statuses, node: u64, heartbeat: 
     let heard = statuses.all();
     let recent = THERE.max(heartbeat * 3);
     let is_there = |id: u64| {
-        id == metrics.id || heard.get(&id).is_some_and(|heard| heard.at.elapsed() <= recent)
+        // One that is stalled may be unable to save a vote.
+        let heard = heard.get(&id).filter(|heard| !heard.status.stalled);
+        id == metrics.id || heard.is_some_and(|heard| heard.at.elapsed() <= recent)
     };
     let matched = |id: u64| metrics.replication.as_ref()?.get(&id)?.as_ref().map(|id| id.index);
     let committed = metrics.local_committed.map(|id| id.index).unwrap_or_default();

@@ -34,6 +34,13 @@ pub struct Member {
     pub status: Option<NodeStatus>,
 }
 
+impl Member {
+    /// Whether it last said that a part of it hangs. It may be in contact, and lack no entry.
+    pub fn is_stalled(&self) -> bool {
+        self.status.as_ref().is_some_and(|status| status.stalled)
+    }
+}
+
 #[derive(Debug, thiserror::Error)]
 #[non_exhaustive]
 pub enum MembershipError {
@@ -88,7 +95,7 @@ impl RaftLog {
                 matched: matched.and_then(Option::as_ref).map(|id| id.index),
                 silent: heard.map(|heard| heard.at.elapsed()),
                 status: if own {
-                    Some(self.own.status(*self.applied.borrow()))
+                    Some(self.own.status(*self.applied.borrow(), self.stall()))
                 } else {
                     heard.map(|heard| heard.status.clone())
                 },

@@ -120,7 +120,6 @@ pub struct RaftLog {
 struct OwnStatus {
     unsealed: AtomicBool,
     disk_low: AtomicBool,
-    stalled: AtomicBool,
     disk_room: AtomicU64,
     authority: AtomicU64,
     clock: OnceLock<Arc<dyn Clock>>,
@@ -230,6 +229,7 @@ impl RaftLog {
     /// For whoever serves the cluster's port.
     pub fn service(&self) -> RaftService {
         let (own, applied) = (self.own.clone(), self.applied.clone());
+        let candidacy = self.candidacy.clone();
         RaftService {
             id: self.id,
             raft: self.raft.clone(),
@@ -237,7 +237,7 @@ impl RaftLog {
             candidacy: self.candidacy.clone(),
             witnesses: self.witnesses.clone(),
             statuses: self.statuses.clone(),
-            status: Arc::new(move || own.status(*applied.borrow())),
+            status: Arc::new(move || own.status(*applied.borrow(), candidacy.stall())),
             heartbeat: self.options.timing.heartbeat,
         }
     }
@@ -257,8 +257,12 @@ impl RaftLog {
 
     /// What of this node hangs: meanwhile it is no candidate. Answers what was said before.
     pub fn set_stall(&self, stall: Option<Stall>) -> Option<Stall> {
-        self.own.stalled.store(stall.is_some(), Ordering::Relaxed);
         self.candidacy.set_stall(stall)
+    }
+
+    /// As [`Self::set_stall`] was last told.
+    pub fn stall(&self) -> Option<Stall> {
+        self.candidacy.stall()
     }
 
     /// Whether this node is below its reserve of disk space. Writes are refused while too few
@@ -489,11 +493,11 @@ impl Drop for OwnRuntime {
 }
 
 impl OwnStatus {
-    fn status(&self, applied: u64) -> NodeStatus {
+    fn status(&self, applied: u64, stall: Option<Stall>) -> NodeStatus {
         NodeStatus {
             sealed: !self.unsealed.load(Ordering::Relaxed),
             disk_low: self.disk_low.load(Ordering::Relaxed),
-            stalled: self.stalled.load(Ordering::Relaxed),
+            stalled: stall.is_some(),
             #[cfg(not(test))]
             feature_level: FEATURE_LEVEL,
             #[cfg(test)]

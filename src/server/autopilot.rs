@@ -57,7 +57,8 @@ impl Control {
         let is_healthy = |member: &Member| {
             let behind = last.saturating_sub(member.matched.unwrap_or_default());
             let heard = member.silent.is_some_and(|silent| silent <= contact);
-            member.leader || heard && behind <= configuration.max_trailing_logs
+            let follows = heard && behind <= configuration.max_trailing_logs;
+            (member.leader || follows) && !member.is_stalled()
         };
         let healthy: BTreeMap<u64, bool> =
             members.iter().map(|member| (member.id, is_healthy(member))).collect();

@@ -169,6 +169,7 @@ fn look_up_raft(node: &Replicated) {
     let progress = node.raft().progress();
     let (committed, applied) =
         (progress.committed.unwrap_or_default(), progress.applied.unwrap_or_default());
+    gauge!("stalled").set(flag(node.raft().stall().is_some()));
     gauge!("raft.last_index").set(number(progress.last_log.unwrap_or_default()));
     gauge!("raft_log_first_index").set(number(progress.purged.map_or(0, |index| index + 1)));
     gauge!("raft_storage.stats.applied_index").set(number(applied));
@@ -206,7 +207,7 @@ fn look_up_members(node: &Replicated, now: Timestamp) {
     let (mut voters, mut healthy_voters) = (0_usize, 0_usize);
     for member in &members {
         let silent = member.silent.unwrap_or(Duration::MAX);
-        let healthy = member.leader || silent <= CONTACT_MAX;
+        let healthy = (member.leader || silent <= CONTACT_MAX) && !member.is_stalled();
         if member.voter {
             voters += 1;
             healthy_voters += usize::from(healthy);

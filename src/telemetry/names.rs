@@ -123,8 +123,12 @@ pub const METRICS: &[Metric] = &[
     ),
     of(Kind::Histogram, "http.request.duration_seconds", "From a request's head to its answer."),
     of(Kind::LookedUp, "autopilot.failure_tolerance", "Voters that may fail. On the leader."),
-    of(Kind::LookedUp, "autopilot.healthy", "1 where all voters are in contact. On the leader."),
-    of(Kind::LookedUp, "autopilot.node.healthy", "1 where the node is in contact. On the leader."),
+    of(Kind::LookedUp, "autopilot.healthy", "1 where all voters are healthy. On the leader."),
+    of(
+        Kind::LookedUp,
+        "autopilot.node.healthy",
+        "1 where the node is in contact, and not stalled. On the leader.",
+    ),
     of(
         Kind::LookedUp,
         "autosnapshots.interval_seconds",
@@ -263,6 +267,7 @@ pub const METRICS: &[Metric] = &[
         "secret.kv.count",
         "Secrets of a mount. Counted now and then, on the active node.",
     ),
+    of(Kind::LookedUp, "stalled", "1 where a part of this node hangs; its log says which."),
     of(Kind::LookedUp, "standby_held_requests", "Requests that wait for an active node."),
     of(Kind::LookedUp, "storage_disk_free_bytes", "Free space where this node keeps its data."),
     of(

@@ -4,6 +4,7 @@ import contextlib
 import ctypes
 import os
 import pathlib
+import re
 import socket
 import tempfile
 import time
@@ -43,9 +44,15 @@ def stopped(node, name):
         yield
 
 
+def gauge(node, name):
+    text = node.read("sys/metrics?format=prometheus", token="").body.decode()
+    return float(re.search(rf"(?m)^vault_{name}\b\S* (\S+)$", text)[1])
+
+
 class Stalls(Case):
     def start(self, profile="lan"):
-        self.cluster = Cluster(tempfile.mkdtemp(dir=self.folder), profile=profile)
+        metrics = "telemetry { unauthenticated_metrics_access = true }\n"
+        self.cluster = Cluster(tempfile.mkdtemp(dir=self.folder), profile=profile, more_listener=metrics)
         self.addCleanup(self.cluster.stop)
         self.cluster.start()
         kv = {"type": "kv", "options": {"version": "2"}}
@@ -60,6 +67,18 @@ class Stalls(Case):
         with stopped(active, "tokio"):
             self.assertEqual(self.write(standby), 1)
         self.assertEqual(self.write(active.ready()), 2)
+
+    def test_a_stalled_standby_adds_nothing_to_the_failure_tolerance(self):
+        active, [standby, _] = self.start("wan")
+
+        def tolerates(count):
+            state = active.read("sys/storage/raft/autopilot/state").data()
+            return state["failure_tolerance"] == gauge(active, "autopilot_failure_tolerance") == count
+
+        with stopped(standby, "tokio"):
+            standby.process.wait_for_output("this node is stalled, .*no thread of the requests")
+            wait_for("no tolerance", lambda: tolerates(0))
+        wait_for("tolerance again", lambda: tolerates(1))
 
     def test_an_active_node_whose_raft_does_not_run_lets_its_clients_go(self):
         active, _ = self.start()

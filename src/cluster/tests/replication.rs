@@ -49,6 +49,26 @@ async fn followers_of_a_silent_leader_do_not_take_themselves_for_isolated() {
     within(watched, "the one that is cut off knows it").await;
 }
 
+#[tokio::test(flavor = "multi_thread", worker_threads = 1)]
+async fn leader_whose_disk_hangs_makes_way_only_once_the_others_can_elect_without_it() {
+    let timing = Timing::new(Profile::Wan, 1);
+    let world = World::of(&["a", "b", "c"], Options { timing, ..options() }).await;
+    world.put(1, b"one").await;
+    let [a, b] = ["a", "b"].map(|name| &world.node(name).raft);
+    b.set_stall(Some(Stall::Disk));
+    let heard = async {
+        while !a.configuration().iter().any(Member::is_stalled) {
+            tokio::time::sleep(timing.heartbeat).await;
+        }
+    };
+    within(heard, "the leader hears of the stall").await;
+    a.set_stall(Some(Stall::Disk));
+    let another = tokio::time::timeout(timing.heartbeat * 4, world.leader(|name| name != "a"));
+    assert_eq!(another.await.ok(), None);
+    b.set_stall(None);
+    world.leader(|name| name != "a").await;
+}
+
 /// Raft names the last leader until another is elected: for ever, to a node that is cut off.
 #[tokio::test(flavor = "multi_thread", worker_threads = 1)]
 async fn node_that_is_cut_off_knows_no_leader_until_it_hears_one() {

@@ -14,7 +14,7 @@ mod writer;
 
 use std::ops::Range;
 use std::path::Path;
-use std::sync::{Arc, Condvar, Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Condvar, Mutex, MutexGuard, PoisonError, TryLockError};
 use std::thread::JoinHandle;
 use std::time::Duration;
 
@@ -192,7 +192,7 @@ impl SegmentLog {
 
     /// Whether a write or a sync is under way at this moment.
     pub fn is_writing(&self) -> bool {
-        self.0.core.writer.try_lock().is_err()
+        matches!(self.0.core.writer.try_lock(), Err(TryLockError::WouldBlock))
     }
 
     /// `checkpoint_bytes` is the room that the next checkpoint may need.
