@@ -18,6 +18,8 @@ use super::config::Timing;
 pub enum Stall {
     /// Neither entries nor votes are saved.
     Disk,
+    /// Memory is full of what no checkpoint takes, so that writes are held.
+    Checkpoint,
     /// No request runs.
     Requests,
 }

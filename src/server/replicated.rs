@@ -154,7 +154,7 @@ impl Replicated {
         serve(&raft, &cluster, handlers, listener, stopped)?;
         let role = follow_role(&raft)?;
         watch_load(&raft, &on_disk)?;
-        super::stalls::watch(&raft, log.clone(), &parts.options.timing)?;
+        super::stalls::watch(&raft, log.clone(), on_disk.clone(), &parts.options.timing)?;
         watch_disk(&raft, log, on_disk, path.clone())?;
         let marks = Marks::open(&path.join("node"));
         let standing = standing(&raft, &cluster, barrier, &marks);

@@ -8,29 +8,33 @@ use tokio::runtime::Handle;
 use tokio::task::JoinHandle;
 
 use super::replicated::StartError;
-use crate::raft::{RaftLog, Stall, Timing};
+use crate::raft::{DiskStateStore, RaftLog, Stall, StateStore as _, Timing};
 use crate::store::SegmentLog;
 
-/// Looks at `log` and at the caller's runtime from raft's, as long as raft runs.
+/// Looks at `log`, at `store` and at the caller's runtime from raft's, as long as raft runs.
 pub(super) fn watch(
     raft: &Arc<RaftLog>,
     log: SegmentLog,
+    store: Arc<DiskStateStore>,
     timing: &Timing,
 ) -> Result<(), StartError> {
     let runtime = raft.runtime().ok_or("raft has no runtime")?;
     let (raft, mut probe) = (Arc::downgrade(raft), Probe::new(Handle::current()));
     let pause = STALLED_MIN.max(timing.election_max) / LOOKS;
     drop(runtime.spawn(async move {
-        let (mut disk, mut requests) = (Standstill::default(), Standstill::default());
+        let (mut disk, mut requests) = (Standstill::of(LOOKS), Standstill::of(LOOKS));
+        let mut checkpoint = Standstill::of(CHECKPOINT_LOOKS);
         loop {
             tokio::time::sleep(pause).await;
             let Some(raft) = raft.upgrade() else { return };
             let writing = log.is_writing().then(|| log.flushed().index());
-            let stall = match (disk.look(writing), requests.look(probe.waiting())) {
-                (true, _) => Some(Stall::Disk),
-                (false, true) => Some(Stall::Requests),
-                (false, false) => None,
-            };
+            let pressed = store.is_pressed().then(|| store.state().checkpointed());
+            let stalls = [
+                disk.look(writing).then_some(Stall::Disk),
+                checkpoint.look(pressed).then_some(Stall::Checkpoint),
+                requests.look(probe.waiting()).then_some(Stall::Requests),
+            ];
+            let stall = stalls.into_iter().flatten().next();
             if raft.set_stall(stall) != stall {
                 tell(stall);
             }
@@ -42,6 +46,7 @@ pub(super) fn watch(
 fn tell(stall: Option<Stall>) {
     let what = match stall {
         Some(Stall::Disk) => "a write to the data disk does not return",
+        Some(Stall::Checkpoint) => "writes wait for a checkpoint that does not end",
         Some(Stall::Requests) => "no thread of the requests runs",
         None => return tracing::info!("this node is stalled no more"),
     };
@@ -49,19 +54,23 @@ fn tell(stall: Option<Stall>) {
 }
 
 /// Counts looks, not time: a process that was frozen as a whole has no stall when it goes on.
-#[derive(Default)]
 struct Standstill<T> {
     progress: Option<T>,
     looks: u32,
+    looks_max: u32,
 }
 
 impl<T: PartialEq> Standstill<T> {
+    fn of(looks_max: u32) -> Self {
+        Self { progress: None, looks: 0, looks_max }
+    }
+
     /// Whether it has lasted. `progress` is `None` where nothing waits to be done.
     fn look(&mut self, progress: Option<T>) -> bool {
         let stands = progress.is_some() && progress == self.progress;
         self.looks = if stands { self.looks.saturating_add(1) } else { 0 };
         self.progress = progress;
-        self.looks >= LOOKS
+        self.looks >= self.looks_max
     }
 }
 
@@ -96,6 +105,9 @@ impl Probe {
 const STALLED_MIN: Duration = Duration::from_secs(5);
 
 const LOOKS: u32 = 20;
+
+/// One that is only large may take many seconds, and no fewer on another node.
+const CHECKPOINT_LOOKS: u32 = 4 * LOOKS;
 
 #[cfg(test)]
 mod tests;

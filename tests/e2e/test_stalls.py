@@ -68,6 +68,16 @@ class Stalls(Case):
             self.assertEqual(self.write(standby), 1)
         self.assertEqual(self.write(active.ready()), 2)
 
+    def test_an_active_node_whose_checkpoint_does_not_end_makes_way_and_goes_on_forwarding(self):
+        active, _ = self.start("wan")
+        large = {"data": {"a": "b" * 900_000}}
+        with stopped(active, "state-check"):
+            # More than its memory takes, even as a standby.
+            for number in range(170):
+                self.assertEqual(self.expect(active.write(f"kv/data/{number}", large), 200).data()["version"], 1)
+            self.assertEqual((active.health(), gauge(active, "stalled")), (429, 1))
+        wait_for("the stall to end", lambda: gauge(active, "stalled") == 0)
+
     def test_a_stalled_standby_adds_nothing_to_the_failure_tolerance(self):
         active, [standby, _] = self.start("wan")
 

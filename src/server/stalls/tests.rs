@@ -3,7 +3,7 @@ use super::*;
 #[test]
 fn work_that_gets_no_further_is_a_stall_once_that_has_lasted_and_until_it_does() {
     for end in [None, Some(8)] {
-        let mut standstill = Standstill::default();
+        let mut standstill = Standstill::of(LOOKS);
         assert!((0..LOOKS).all(|_| !standstill.look(Some(7))));
         assert!((0..LOOKS).all(|_| standstill.look(Some(7))));
         assert!(!standstill.look(end));
@@ -12,7 +12,7 @@ fn work_that_gets_no_further_is_a_stall_once_that_has_lasted_and_until_it_does()
 
 #[test]
 fn neither_slow_work_nor_none_is_a_stall() {
-    let mut standstill = Standstill::default();
+    let mut standstill = Standstill::of(LOOKS);
     assert!((0..LOOKS * 9).all(|look| !standstill.look(Some(look / LOOKS))));
     assert!((0..LOOKS * 9).all(|_| !standstill.look(None)));
 }

@@ -177,6 +177,11 @@ impl State {
         self.0.shared.read().mark.applied
     }
 
+    /// The newest entry that is in the checkpoint.
+    pub fn checkpointed(&self) -> Option<EntryId> {
+        self.0.shared.read().committed
+    }
+
     /// The newest that was applied.
     pub fn membership(&self) -> Option<Bytes> {
         self.0.shared.read().mark.membership.clone()
