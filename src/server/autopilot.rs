@@ -53,12 +53,10 @@ impl Control {
         let raft = self.replicated()?.raft();
         let last = raft.progress().last_log.unwrap_or_default();
         let members = raft.configuration();
-        let contact = Duration::from_secs(configuration.last_contact_threshold);
         let is_healthy = |member: &Member| {
             let behind = last.saturating_sub(member.matched.unwrap_or_default());
-            let heard = member.silent.is_some_and(|silent| silent <= contact);
-            let follows = heard && behind <= configuration.max_trailing_logs;
-            (member.leader || follows) && !member.is_stalled()
+            let keeps_up = member.leader || behind <= configuration.max_trailing_logs;
+            is_alive(member, configuration) && keeps_up && !member.is_stalled()
         };
         let healthy: BTreeMap<u64, bool> =
             members.iter().map(|member| (member.id, is_healthy(member))).collect();
@@ -105,10 +103,11 @@ impl Control {
                 (false, true) => "voter",
                 (false, false) => "non-voter",
             };
+            let node_status = if is_alive(&member, configuration) { "alive" } else { "left" };
             let server = AutopilotServer {
                 name: id.clone(),
                 address: member.info.cluster_address,
-                node_status: if healthy { "alive" } else { "left" }.into(),
+                node_status: node_status.into(),
                 node_type: status_type(member.voter).into(),
                 status: status.into(),
                 healthy,
@@ -242,6 +241,12 @@ fn dead(
     let left = u64::try_from(voters.saturating_sub(1)).unwrap_or_default();
     let is_safe = left >= configuration.min_quorum && silent.len() * 2 < voters;
     silent.first().filter(|_| is_safe).map(|member| member.id)
+}
+
+/// In contact, whether or not it is healthy.
+fn is_alive(member: &Member, configuration: &AutopilotConfiguration) -> bool {
+    let contact = Duration::from_secs(configuration.last_contact_threshold);
+    member.leader || member.silent.is_some_and(|silent| silent <= contact)
 }
 
 fn status_type(voter: bool) -> &'static str {

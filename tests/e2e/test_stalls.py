@@ -88,6 +88,8 @@ class Stalls(Case):
         with stopped(standby, "tokio"):
             standby.process.wait_for_output("this node is stalled, .*no thread of the requests")
             wait_for("no tolerance", lambda: tolerates(0))
+            servers = active.read("sys/storage/raft/autopilot/state").data()["servers"]
+            self.assertEqual({server["node_status"] for server in servers.values()}, {"alive"})
         wait_for("tolerance again", lambda: tolerates(1))
 
     def test_an_active_node_whose_raft_does_not_run_lets_its_clients_go(self):
