@@ -109,13 +109,18 @@ async fn hang(
     let strike = async || {
         for node in hung {
             let frozen = disk(node)?.freeze().await?;
-            all_frozen.borrow_mut().push(frozen);
+            let was_active = node.health().await == Some(200);
+            all_frozen.borrow_mut().push((node, frozen, was_active));
             node.until("not to be active", async || Ok(node.health().await != Some(200))).await?;
         }
         Ok(())
     };
     let heal = async || {
-        for frozen in all_frozen.take() {
+        for (node, frozen, was_active) in all_frozen.take() {
+            // It cannot follow its successor, and has to tell a load balancer so.
+            if was_active {
+                node.until("to answer 474", async || Ok(node.health().await == Some(474))).await?;
+            }
             frozen.thaw().await?;
         }
         Ok(())
