@@ -69,6 +69,25 @@ async fn leader_whose_disk_hangs_makes_way_only_once_the_others_can_elect_withou
     world.leader(|name| name != "a").await;
 }
 
+#[tokio::test(flavor = "multi_thread", worker_threads = 1)]
+async fn node_without_a_leader_that_hears_another_is_isolated_only_while_its_disk_hangs() {
+    let timing = options().timing;
+    let world = World::of(&["a", "b", "c", "d", "e"], options()).await;
+    world.put(1, b"one").await;
+    for name in ["a", "d", "e"] {
+        world.cut(name, true);
+    }
+    let b = &world.node("b").raft;
+    let long_after = async {
+        while b.since_quorum() < timing.isolated_after() * 2 || b.is_isolated() {
+            tokio::time::sleep(timing.heartbeat).await;
+        }
+    };
+    within(long_after, "it hears the other, and no leader").await;
+    b.set_stall(Some(Stall::Disk));
+    assert!(b.is_isolated());
+}
+
 /// Raft names the last leader until another is elected: for ever, to a node that is cut off.
 #[tokio::test(flavor = "multi_thread", worker_threads = 1)]
 async fn node_that_is_cut_off_knows_no_leader_until_it_hears_one() {
