@@ -190,9 +190,10 @@ impl SegmentLog {
         self.0.core.flushed.clone()
     }
 
-    /// Whether a write or a sync is under way at this moment.
+    /// Whether a write or a sync is under way at this moment, or waits to begin.
     pub fn is_writing(&self) -> bool {
         matches!(self.0.core.writer.try_lock(), Err(TryLockError::WouldBlock))
+            || !self.0.core.queue().commands.is_empty()
     }
 
     /// `checkpoint_bytes` is the room that the next checkpoint may need.
