@@ -91,7 +91,7 @@ groups:
         for: 1m
         labels: {severity: page}
         annotations:
-          summary: "the leader does not hear of {{ $labels.node_id }}, or that is stalled"
+          summary: "the leader does not hear of {{ $labels.node_id }}, or that is behind or stalled"
           description: "Its process, its disk, its cluster_addr or the network between them."
           runbook: deploy/runbooks/lost-one-node.md
       - alert: StrongroomNoFailureTolerance
@@ -100,7 +100,7 @@ groups:
         labels: {severity: page}
         annotations:
           summary: "the next node that fails stops the cluster"
-          description: "Too few voters are in contact: bring back or replace the missing one."
+          description: "Too few voters are healthy: bring back or replace the missing one."
           runbook: deploy/runbooks/lost-one-node.md
       - alert: StrongroomFollowerBehind
         expr: vault_raft_storage_follower_applied_index_delta > 5000

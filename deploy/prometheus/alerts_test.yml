@@ -215,7 +215,7 @@ tests:
         exp_alerts:
           - exp_labels: {severity: page, job: strongroom, instance: a, node_id: n3}
             exp_annotations:
-              summary: "the leader does not hear of n3, or that is stalled"
+              summary: "the leader does not hear of n3, or that is behind or stalled"
               description: "Its process, its disk, its cluster_addr or the network between them."
               runbook: deploy/runbooks/lost-one-node.md
   - name: a cluster that the next loss stops
@@ -232,7 +232,7 @@ tests:
           - exp_labels: {severity: page, job: strongroom}
             exp_annotations:
               summary: "the next node that fails stops the cluster"
-              description: "Too few voters are in contact: bring back or replace the missing one."
+              description: "Too few voters are healthy: bring back or replace the missing one."
               runbook: deploy/runbooks/lost-one-node.md
   - name: a follower that is behind
     interval: 1m

@@ -16,13 +16,25 @@ use crate::sys::{
     AutopilotConfiguration, AutopilotServer, AutopilotState, NodeRecord, go_duration,
 };
 
-/// By raft id: whether a node is healthy, and since when that is so.
 #[derive(Default)]
-pub(super) struct Autopilot(Mutex<BTreeMap<u64, (bool, Timestamp)>>);
+pub(super) struct Autopilot {
+    /// By raft id: whether a node is healthy, and since when that is so.
+    health: Mutex<BTreeMap<u64, (bool, Timestamp)>>,
+    /// As it was last read. Metrics have no transaction to read it in, and are shown while sealed too.
+    configuration: Mutex<AutopilotConfiguration>,
+}
 
 impl Autopilot {
+    pub(super) fn configuration(&self) -> AutopilotConfiguration {
+        self.configuration.lock().unwrap_or_else(PoisonError::into_inner).clone()
+    }
+
+    pub(super) fn configure(&self, configuration: &AutopilotConfiguration) {
+        self.configuration.lock().unwrap_or_else(PoisonError::into_inner).clone_from(configuration);
+    }
+
     fn note(&self, now: Timestamp, healthy: &BTreeMap<u64, bool>) -> BTreeMap<u64, Timestamp> {
-        let mut known = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut known = self.health.lock().unwrap_or_else(PoisonError::into_inner);
         known.retain(|id, _| healthy.contains_key(id));
         for (id, healthy) in healthy {
             let since = known.entry(*id).or_insert((*healthy, now));
@@ -53,13 +65,10 @@ impl Control {
         let raft = self.replicated()?.raft();
         let last = raft.progress().last_log.unwrap_or_default();
         let members = raft.configuration();
-        let is_healthy = |member: &Member| {
-            let behind = last.saturating_sub(member.matched.unwrap_or_default());
-            let keeps_up = member.leader || behind <= configuration.max_trailing_logs;
-            is_alive(member, configuration) && keeps_up && !member.is_stalled()
-        };
-        let healthy: BTreeMap<u64, bool> =
-            members.iter().map(|member| (member.id, is_healthy(member))).collect();
+        let healthy: BTreeMap<u64, bool> = members
+            .iter()
+            .map(|member| (member.id, is_healthy(member, last, configuration)))
+            .collect();
         let now = self.now();
         let since = self.autopilot.note(now, &healthy);
         let seen = members.into_iter().map(|member| Seen {
@@ -241,6 +250,13 @@ fn dead(
     let left = u64::try_from(voters.saturating_sub(1)).unwrap_or_default();
     let is_safe = left >= configuration.min_quorum && silent.len() * 2 < voters;
     silent.first().filter(|_| is_safe).map(|member| member.id)
+}
+
+/// `last`: the index at which the leader's log ends.
+fn is_healthy(member: &Member, last: u64, configuration: &AutopilotConfiguration) -> bool {
+    let behind = last.saturating_sub(member.matched.unwrap_or_default());
+    let keeps_up = member.leader || behind <= configuration.max_trailing_logs;
+    is_alive(member, configuration) && keeps_up && !member.is_stalled()
 }
 
 /// In contact, whether or not it is healthy.

@@ -133,6 +133,9 @@ fn look_up(control: &Weak<Control>, service: &Weak<Service>) {
         node.backups.look_up();
         look_up_raft(node);
         look_up_members(node, control.now());
+        if node.raft().is_leader() {
+            look_up_autopilot(&control);
+        }
     }
 }
 
@@ -204,19 +207,8 @@ fn look_up_members(node: &Replicated, now: Timestamp) {
         return;
     }
     let last = node.raft().progress().last_log.unwrap_or_default();
-    let (mut voters, mut healthy_voters) = (0_usize, 0_usize);
-    for member in &members {
-        let silent = member.silent.unwrap_or(Duration::MAX);
-        let healthy = (member.leader || silent <= CONTACT_MAX) && !member.is_stalled();
-        if member.voter {
-            voters += 1;
-            healthy_voters += usize::from(healthy);
-        }
+    for member in members.iter().filter(|member| !member.leader) {
         let id = member.info.name.clone();
-        gauge!("autopilot.node.healthy", "node_id" => id.clone()).set(flag(healthy));
-        if member.leader {
-            continue;
-        }
         let behind = last.saturating_sub(member.matched.unwrap_or_default());
         gauge!("raft_storage.follower.applied_index_delta", "peer_id" => id.clone())
             .set(number(behind));
@@ -229,9 +221,16 @@ fn look_up_members(node: &Replicated, now: Timestamp) {
                 .set(silent.as_secs_f64() * 1000.0);
         }
     }
-    gauge!("autopilot.healthy").set(flag(voters == healthy_voters));
-    let quorum = voters / 2 + 1;
-    gauge!("autopilot.failure_tolerance").set(number(healthy_voters.saturating_sub(quorum)));
+}
+
+/// What `sys/storage/raft/autopilot/state` says.
+fn look_up_autopilot(control: &Control) {
+    let Ok(state) = control.members_state(&control.autopilot.configuration()) else { return };
+    gauge!("autopilot.healthy").set(flag(state.healthy));
+    gauge!("autopilot.failure_tolerance").set(number(state.failure_tolerance));
+    for (id, server) in state.servers {
+        gauge!("autopilot.node.healthy", "node_id" => id).set(flag(server.healthy));
+    }
 }
 
 /// Counts changes of leadership as they come, and keeps summaries short. Runs until dropped.
@@ -318,9 +317,6 @@ pub(super) fn number(value: impl TryInto<u64>) -> f64 {
 
 /// Mounts with leases to end whose queues are shown.
 const QUEUES_MAX: usize = 500;
-
-/// As Vault's `last_contact_threshold`.
-const CONTACT_MAX: Duration = Duration::from_secs(10);
 
 /// Well below the minute that summaries are of.
 const UPKEEP_PAUSE: Duration = Duration::from_secs(5);

@@ -330,6 +330,7 @@ async fn settle_nodes(control: &Control, pipeline: &Pipeline) -> Result<(), Erro
             Ok((records, autopilot.unwrap_or_default()))
         })
         .await?;
+    control.autopilot.configure(&autopilot);
     let records = control.stable(&autopilot, records)?;
     control.note_dropped().await?;
     // What else there is to do for members does not wait for one that cannot go yet.

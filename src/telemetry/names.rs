@@ -123,11 +123,11 @@ pub const METRICS: &[Metric] = &[
     ),
     of(Kind::Histogram, "http.request.duration_seconds", "From a request's head to its answer."),
     of(Kind::LookedUp, "autopilot.failure_tolerance", "Voters that may fail. On the leader."),
-    of(Kind::LookedUp, "autopilot.healthy", "1 where all voters are healthy. On the leader."),
+    of(Kind::LookedUp, "autopilot.healthy", "1 where all nodes are healthy. On the leader."),
     of(
         Kind::LookedUp,
         "autopilot.node.healthy",
-        "1 where the node is in contact, and not stalled. On the leader.",
+        "1 where the node is in contact, and neither behind nor stalled. On the leader.",
     ),
     of(
         Kind::LookedUp,

@@ -78,6 +78,19 @@ class Stalls(Case):
             self.assertEqual((active.health(), gauge(active, "stalled")), (429, 1))
         wait_for("the stall to end", lambda: gauge(active, "stalled") == 0)
 
+    def test_a_standby_that_lacks_more_entries_than_autopilot_allows_is_not_healthy_in_metrics(self):
+        active, [standby, _] = self.start("wan")
+        strict = {"max_trailing_logs": 2, "last_contact_threshold": "1h"}
+        self.expect(active.write("sys/storage/raft/autopilot/configuration", strict), 204)
+        wait_for("health", lambda: gauge(active, "autopilot_healthy") == 1)
+        with stopped(standby, "raft"):
+            for _ in range(3):
+                self.write(active)
+            wait_for("no health", lambda: gauge(active, "autopilot_healthy") == 0)
+            lenient = {"max_trailing_logs": 1000}
+            self.expect(active.write("sys/storage/raft/autopilot/configuration", lenient), 204)
+            wait_for("health again", lambda: gauge(active, "autopilot_healthy") == 1)
+
     def test_a_stalled_standby_adds_nothing_to_the_failure_tolerance(self):
         active, [standby, _] = self.start("wan")
 

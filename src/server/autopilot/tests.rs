@@ -2,7 +2,7 @@ use std::time::Duration;
 
 use tokio::time::Instant;
 
-use super::{Unheard, dead};
+use super::{Unheard, dead, is_alive, is_healthy};
 use crate::raft::{Member, NodeInfo};
 use crate::sys::AutopilotConfiguration;
 
@@ -67,4 +67,11 @@ fn who_was_last_heard_when_this_node_led_before_has_not_been_silent_since() {
             [member(1, true, 0), member(2, true, 0), member(3, true, 0), member(4, voter, 86_400)];
         assert_eq!(dead(&members, Duration::from_secs(1), &asked(3)), None);
     }
+}
+
+#[test]
+fn a_node_that_is_only_behind_is_alive_and_not_healthy() {
+    let (member, asked) = (Member { matched: Some(5), ..member(2, true, 0) }, asked(3));
+    assert!(is_healthy(&member, 1005, &asked));
+    assert!(!is_healthy(&member, 1006, &asked) && is_alive(&member, &asked));
 }
