@@ -12,7 +12,7 @@ use tonic::Status;
 use super::network::VERSION;
 use super::peers::{Lane, Peers};
 use super::tap::Tap;
-use super::{Leader, RaftLog};
+use super::{Leader, RaftLog, Stall};
 use crate::log::{BoxFuture, LogError, Point, ReplicatedLog};
 use crate::proto::cluster as proto;
 use crate::proto::cluster::raft_client::RaftClient;
@@ -76,6 +76,10 @@ impl FollowerLog {
     }
 
     async fn read(&self) -> Result<Point, LogError> {
+        // Each read would wait in vain for entries to be applied.
+        if self.log.stall() == Some(Stall::Disk) {
+            return Err(LogError::NotLeader);
+        }
         let ReadIndex { index, leadership } = self.question().await.ok_or(LogError::NotLeader)?;
         let mut applied = self.log.applied();
         let caught_up = applied.wait_for(|applied| *applied >= index);

@@ -138,7 +138,8 @@ impl RaftLog {
         if self.is_leader() {
             return self.statuses.following.since_quorum();
         }
-        let leader = self.raft.server_metrics().borrow_watched().vote.leader_id;
+        let reported = self.raft.server_metrics().borrow_watched().vote;
+        let leader = self.statuses.hearsay.leader().unwrap_or(reported).leader_id;
         self.since_leader() + self.statuses.following.told_by(leader)
     }
 
@@ -164,9 +165,9 @@ impl RaftLog {
     pub fn is_isolated(&self) -> bool {
         let heard = self.statuses.since_contact();
         let heard = if self.is_leader() { heard } else { heard.min(self.since_leader()) };
-        // Whoever cannot save a vote can follow no new leader, however well it hears that.
-        let cannot_follow = self.candidacy.stall() == Some(Stall::Disk);
-        let heard = if cannot_follow { heard.max(self.since_quorum()) } else { heard };
+        // Whoever cannot save entries has no address of a leader that has joined since, however well it hears that.
+        let is_hung = self.candidacy.stall() == Some(Stall::Disk);
+        let heard = if is_hung { heard.max(self.since_quorum()) } else { heard };
         if heard < self.options.timing.isolated_after() {
             return false;
         }
@@ -176,6 +177,12 @@ impl RaftLog {
             // Learners are asked for no votes, and so may hear nobody.
             others < voters.len() && others > voters.len() / 2
         })
+    }
+
+    /// Whether a leader was elected whose log this node cannot take, as its disk hangs. It still forwards, but
+    /// learns of no new address or key.
+    pub fn is_left_behind(&self) -> bool {
+        self.statuses.hearsay.leader().is_some()
     }
 
     /// Whether too few voters have disk space left to make a quorum.

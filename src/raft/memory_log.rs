@@ -21,9 +21,18 @@ struct Log {
     committed: Option<LogId>,
     purged: Option<LogId>,
     entries: BTreeMap<u64, Entry>,
+    #[cfg(test)]
+    voting: Arc<tokio::sync::Mutex<()>>,
 }
 
 impl MemoryLogStore {
+    /// No vote is saved until this is dropped, as on a disk that hangs.
+    #[cfg(test)]
+    pub(crate) async fn hold_votes(&self) -> tokio::sync::OwnedMutexGuard<()> {
+        let voting = self.lock().voting.clone();
+        voting.lock_owned().await
+    }
+
     fn lock(&self) -> MutexGuard<'_, Log> {
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
@@ -65,6 +74,8 @@ impl RaftLogStorage<TypeConfig> for MemoryLogStore {
     }
 
     async fn save_vote(&mut self, vote: &Vote) -> Result<(), io::Error> {
+        #[cfg(test)]
+        drop(self.hold_votes().await);
         self.lock().vote = Some(*vote);
         Ok(())
     }

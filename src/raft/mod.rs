@@ -10,6 +10,7 @@ mod departure;
 mod disk_state;
 mod follower;
 mod following;
+mod hearsay;
 mod inquiry;
 mod log_store;
 mod members;
@@ -197,7 +198,8 @@ impl RaftLog {
         let witnesses =
             Arc::new(Witnesses::new(parts.id, tap, raft.clone(), started.leader.clone()));
         let inquiry = Inquiry::new(witnesses.clone(), parts.peers, statuses.clone(), every);
-        let read_index = ReadIndex::new(raft.clone(), inquiry, handle.clone(), patience);
+        let hearsay = statuses.hearsay.clone();
+        let read_index = ReadIndex::new(raft.clone(), inquiry, hearsay, handle.clone(), patience);
         let proposals = Proposals::new(raft.clone(), handle.clone(), statuses.clone());
         let log = Arc::new(Self {
             id: parts.id,
@@ -402,7 +404,10 @@ impl RaftLog {
         let told = self.statuses.told_committed();
         if *self.applied.borrow() < told {
             // It ends with raft.
-            self.applied().wait_for(|now| *now >= told).await.map_err(|_| LogError::NotLeader)?;
+            let applied = async { self.applied().wait_for(|now| *now >= told).await.is_ok() };
+            if self.statuses.hearsay.cuts_short(applied).await != Some(true) {
+                return Err(LogError::NotLeader);
+            }
         }
         Ok(Point { leadership, view: self.state.view() })
     }

@@ -9,6 +9,7 @@ use tokio::time::Instant;
 use tonic::transport::Channel;
 
 use super::following::Following;
+use super::hearsay::Hearsay;
 use super::pace::Pace;
 use super::types::NodeInfo;
 use crate::clock::Timestamp;
@@ -86,6 +87,7 @@ pub(super) struct Statuses {
     contact: Mutex<Instant>,
     told_committed: AtomicU64,
     pub(super) following: Following,
+    pub(super) hearsay: Hearsay,
     pub(super) heartbeats: Pace,
     pub(super) entries: Pace,
 }
@@ -97,6 +99,7 @@ impl Default for Statuses {
             contact: Mutex::new(Instant::now()),
             told_committed: AtomicU64::new(0),
             following: Following::new(Instant::now()),
+            hearsay: Hearsay::default(),
             heartbeats: Pace::of_heartbeats(),
             entries: Pace::of_entries(),
         }

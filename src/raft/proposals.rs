@@ -55,7 +55,7 @@ impl Proposals {
     /// others gather.
     ///
     /// # Errors
-    /// As raft says, or where it has stopped.
+    /// As raft says, or where it has stopped: for good, or on a disk that hangs while another leads.
     pub(super) async fn propose(self: &Arc<Self>, entry: Payload) -> Written {
         let (sender, answer) = oneshot::channel();
         let begins = {
@@ -78,7 +78,7 @@ impl Proposals {
         senders: Vec<Sender>,
     ) {
         let (begun, usual) = (Instant::now(), self.lock().takes);
-        let mut answering = pin!(answer(written, senders));
+        let mut answering = pin!(self.statuses.hearsay.cuts_short(answer(written, senders)));
         if timeout(usual * 3, &mut answering).await.is_err() {
             self.statuses.entries.hurry();
             answering.await;
@@ -115,7 +115,8 @@ impl Group {
             };
             let (entries, senders): (Vec<_>, Vec<_>) = waiting.into_iter().unzip();
             // Without an answer whoever waits is told that raft has stopped: the senders are gone.
-            let Ok(written) = self.proposals.raft.client_write_many(entries).await else {
+            let taken = self.proposals.raft.client_write_many(entries);
+            let Some(Ok(written)) = self.proposals.statuses.hearsay.cuts_short(taken).await else {
                 continue;
             };
             let mut answering = Box::pin(Arc::clone(&self.proposals).see_through(written, senders));

@@ -11,6 +11,7 @@ use tokio::sync::oneshot;
 use tokio::time::{Instant, timeout};
 
 use super::callers::Callers;
+use super::hearsay::Hearsay;
 use super::inquiry::Inquiry;
 use super::types::leadership;
 use super::{LEASE_RETRY, Raft};
@@ -24,6 +25,7 @@ type Confirmed = Result<Leadership, LogError>;
 pub(super) struct ReadIndex {
     raft: Raft,
     inquiry: Inquiry,
+    hearsay: Hearsay,
     runtime: Handle,
     /// How long a leader that a quorum does not answer is believed to be one yet.
     patience: Duration,
@@ -51,12 +53,14 @@ impl ReadIndex {
     pub(super) fn new(
         raft: Raft,
         inquiry: Inquiry,
+        hearsay: Hearsay,
         runtime: Handle,
         patience: Duration,
     ) -> Arc<Self> {
         Arc::new(Self {
             raft,
             inquiry,
+            hearsay,
             runtime,
             patience,
             callers: Callers::default(),
@@ -105,7 +109,8 @@ impl ReadIndex {
         }
         let deadline = Instant::now() + self.patience;
         loop {
-            match self.raft.ensure_linearizable(ReadPolicy::ReadIndex).await {
+            let asked = self.raft.ensure_linearizable(ReadPolicy::ReadIndex);
+            match self.hearsay.cuts_short(asked).await.ok_or(LogError::NotLeader)? {
                 Ok(read) => return Ok(leadership(read.committed_leader_id())),
                 Err(RaftError::APIError(LinearizableReadError::ForwardToLeader(other)))
                     if other.reason == ForwardReason::LeaseExpired && Instant::now() < deadline =>

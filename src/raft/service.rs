@@ -16,7 +16,7 @@ use openraft::raft::{
 use tonic::{Request, Response, Status, Streaming};
 
 use super::Raft;
-use super::candidacy::Candidacy;
+use super::candidacy::{Candidacy, Stall};
 use super::departure::{Spare, spare_now};
 use super::network::VERSION;
 use super::peers::{NodeStatus, Statuses};
@@ -102,14 +102,26 @@ impl RaftService {
         proto::AppendResponse { result: Some(result), status: Some((self.status)().encode()) }
     }
 
-    /// Raft answers only once all before is on disk. Where that hangs, the leader that this node knows leads all
+    /// Raft answers only once all before is on disk. Where that hangs, a leader leads all
     /// the same, and requests can be forwarded to it.
-    fn hear_heartbeat(&self, request: &AppendEntriesRequest<TypeConfig>) {
-        if request.entries.is_empty()
-            && self.raft.server_metrics().borrow_watched().vote == request.vote
-        {
+    fn hear_leader(&self, request: &AppendEntriesRequest<TypeConfig>) {
+        let is_hung = self.candidacy.stall() == Some(Stall::Disk);
+        if !is_hung && !request.entries.is_empty() {
+            return;
+        }
+        let reported = self.raft.server_metrics().borrow_watched().clone();
+        let sender = reported.membership_config.get_node(&request.vote.leader_id.node_id);
+        if is_hung && request.vote > reported.vote && sender.is_some() {
+            self.statuses.hearsay.hear(request.vote);
+        }
+        if request.vote == self.statuses.hearsay.leader().unwrap_or(reported.vote) {
             self.candidacy.hear();
         }
+    }
+
+    /// Whether raft takes no message, so that all would pile up before it for as long as the disk hangs.
+    fn stands_still(&self) -> bool {
+        self.statuses.hearsay.leader().is_some() && self.candidacy.stall() == Some(Stall::Disk)
     }
 
     /// This node's vote and log, with no vote granted.
@@ -150,12 +162,19 @@ impl raft_server::Raft for RaftService {
         let admitted = self.admit(&request)?;
         let refusal = Arc::new(Mutex::new(None));
         let handled = Handled::default();
-        let (begun, hearer) = (handled.clone(), self.clone());
+        let (begun, hearer, turned_away) = (handled.clone(), self.clone(), refusal.clone());
         let requests =
             decoded(admitted, self.statuses.clone(), request.into_inner(), refusal.clone())
-                .inspect(move |request| {
-                    begun.begin(request);
-                    hearer.hear_heartbeat(request);
+                .take_while(move |request| {
+                    hearer.hear_leader(request);
+                    let is_taken = !hearer.stands_still();
+                    if is_taken {
+                        begun.begin(request);
+                    } else {
+                        *turned_away.lock().unwrap_or_else(PoisonError::into_inner) =
+                            Some(Status::unavailable("this node's disk hung"));
+                    }
+                    std::future::ready(is_taken)
                 });
         let service = self.clone();
         let answers = self.raft.stream_append(requests).map(move |result| {
@@ -170,7 +189,12 @@ impl raft_server::Raft for RaftService {
                 Err(fatal) => Err(fatal_error(&fatal)),
             }
         });
+        let service = self.clone();
         let refused = futures_util::stream::once(async move {
+            // Else the leader would send the same entries again at once.
+            while service.stands_still() {
+                tokio::time::sleep(service.heartbeat).await;
+            }
             refusal.lock().unwrap_or_else(PoisonError::into_inner).take().map(Err)
         });
         let refused = refused.filter_map(|refused| async move { refused });

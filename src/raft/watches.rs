@@ -13,6 +13,7 @@ use tokio::time::MissedTickBehavior;
 
 use super::candidacy::Candidacy;
 use super::config::Options;
+use super::hearsay::Hearsay;
 use super::peers::Statuses;
 use super::sizes::Sizes;
 use super::types::{LogId, NodeInfo, leadership};
@@ -77,7 +78,12 @@ pub(super) fn start(
     let (stopped, stopped_seen) = watch::channel(None);
     let known = Known { leader, stopped, statuses: statuses.clone() };
     runtime.spawn(follow(raft.clone(), candidacy.clone(), options.timing.heartbeat, known));
-    runtime.spawn(stand(raft.clone(), candidacy.clone(), options.clone()));
+    runtime.spawn(stand(
+        raft.clone(),
+        candidacy.clone(),
+        statuses.hearsay.clone(),
+        options.clone(),
+    ));
     runtime.spawn(keep_short(raft.clone(), options.clone(), sizes));
     Watches { leader: leader_seen, stopped: stopped_seen }
 }
@@ -93,6 +99,7 @@ async fn follow(raft: Raft, candidacy: Arc<Candidacy>, look: Duration, known: Kn
     let Known { leader, stopped, statuses } = known;
     // These change with vote, role and members; the others with each entry.
     let mut metrics = raft.server_metrics();
+    let mut hearsay = statuses.hearsay.changes();
     let mut stood = metrics.borrow_watched().vote.leader_id.term;
     loop {
         let now = metrics.borrow_watched().clone();
@@ -105,18 +112,23 @@ async fn follow(raft: Raft, candidacy: Arc<Candidacy>, look: Duration, known: Kn
             }
             stood = voted.term;
         }
-        if now.state == ServerState::Leader {
+        hearsay.mark_unchanged();
+        statuses.hearsay.forget_up_to(now.vote);
+        let heard = statuses.hearsay.leader();
+        if now.state == ServerState::Leader && heard.is_none() {
             candidacy.hear();
         }
         // Raft itself names the last leader for as long as nobody else is elected: for ever, to a
         // node that is cut off.
         let leaderless = candidacy.is_leaderless();
-        let is_known = now.vote.committed && !leaderless;
+        let vote = heard.unwrap_or(now.vote);
+        let named = heard.map(|vote| vote.leader_id.node_id).or(now.current_leader);
+        let is_known = vote.committed && !leaderless;
         let membership = now.membership_config.membership();
-        let current = now.current_leader.filter(|_| is_known).map(|id| Leader {
+        let current = named.filter(|_| is_known).map(|id| Leader {
             id,
             info: membership.get_node(&id).cloned().unwrap_or_default(),
-            leadership: leadership(&now.vote.leader_id),
+            leadership: leadership(&vote.leader_id),
         });
         leader.send_if_modified(|known| {
             let changed = *known != current;
@@ -131,6 +143,7 @@ async fn follow(raft: Raft, candidacy: Arc<Candidacy>, look: Duration, known: Kn
         }
         let changed = tokio::select! {
             changed = metrics.changed() => changed.is_ok(),
+            _ = hearsay.changed() => true,
             () = turns(&candidacy, leaderless, look) => true,
         };
         if !changed {
@@ -151,14 +164,14 @@ async fn turns(candidacy: &Candidacy, was_leaderless: bool, look: Duration) {
 }
 
 /// Lets the node stand for election when it may, and only then.
-async fn stand(raft: Raft, candidacy: Arc<Candidacy>, options: Options) {
+async fn stand(raft: Raft, candidacy: Arc<Candidacy>, hearsay: Hearsay, options: Options) {
     let mut changes = candidacy.changes();
     let mut ticks = tokio::time::interval(options.timing.heartbeat);
     ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
     let mut server = raft.server_metrics();
     let mut stands = false;
     loop {
-        if server.borrow_watched().state == ServerState::Leader {
+        if server.borrow_watched().state == ServerState::Leader && hearsay.leader().is_none() {
             candidacy.hear();
         }
         let may = candidacy.may_stand();

@@ -69,7 +69,7 @@ impl Stranded {
 /// Whether clients are better off at another node. A shorter absence of a leader is not felt by them: their
 /// requests are held.
 pub(super) fn is_lost(raft: &RaftLog) -> bool {
-    raft.since_quorum() >= HOLD_MAX || raft.is_isolated()
+    raft.since_quorum() >= HOLD_MAX || raft.is_isolated() || raft.is_left_behind()
 }
 
 const LOOK_PAUSE: Duration = Duration::from_millis(250);

@@ -78,6 +78,20 @@ class Stalls(Case):
             self.assertEqual((active.health(), gauge(active, "stalled")), (429, 1))
         wait_for("the stall to end", lambda: gauge(active, "stalled") == 0)
 
+    def test_an_active_node_whose_log_is_not_written_fails_no_client_and_each_write_counts_once(self):
+        active, _ = self.start("wan")
+        versions = []
+
+        def has_made_way():
+            versions.append(self.write(active))
+            return active.health() == 474
+
+        with stopped(active, "log-writer"):
+            wait_for("474", has_made_way)
+            versions.append(self.write(active))
+        versions.append(self.write(active.ready()))
+        self.assertEqual(versions, list(range(1, len(versions) + 1)))
+
     def test_a_standby_that_lacks_more_entries_than_autopilot_allows_is_not_healthy_in_metrics(self):
         active, [standby, _] = self.start("wan")
         strict = {"max_trailing_logs": 2, "last_contact_threshold": "1h"}

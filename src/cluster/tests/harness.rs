@@ -48,7 +48,7 @@ pub(super) struct Node {
     pub(super) key: Arc<Key>,
     /// Forwarded requests that have arrived.
     pub(super) handled: watch::Sender<u32>,
-    log: MemoryLogStore,
+    pub(super) log: MemoryLogStore,
     stop: watch::Sender<bool>,
     server: tokio::task::JoinHandle<()>,
 }

@@ -1,12 +1,28 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use openraft::storage::RaftLogReader as _;
+
 use super::harness::*;
 use crate::log::{LogError, ReplicatedLog as _};
 use crate::raft::*;
 
 fn options() -> Options {
     Options::default()
+}
+
+/// A busy machine causes no election.
+fn patient() -> Options {
+    Options { timing: Timing::new(Profile::Wan, 1), ..options() }
+}
+
+async fn until(holds: impl Fn() -> bool, what: &str) {
+    let waiting = async {
+        while !holds() {
+            tokio::time::sleep(options().timing.heartbeat).await;
+        }
+    };
+    within(waiting, what).await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 1)]
@@ -56,12 +72,8 @@ async fn leader_whose_disk_hangs_makes_way_only_once_the_others_can_elect_withou
     world.put(1, b"one").await;
     let [a, b] = ["a", "b"].map(|name| &world.node(name).raft);
     b.set_stall(Some(Stall::Disk));
-    let heard = async {
-        while !a.configuration().iter().any(Member::is_stalled) {
-            tokio::time::sleep(timing.heartbeat).await;
-        }
-    };
-    within(heard, "the leader hears of the stall").await;
+    until(|| a.configuration().iter().any(Member::is_stalled), "the leader hears of the stall")
+        .await;
     a.set_stall(Some(Stall::Disk));
     let another = tokio::time::timeout(timing.heartbeat * 4, world.leader(|name| name != "a"));
     assert_eq!(another.await.ok(), None);
@@ -86,6 +98,70 @@ async fn node_without_a_leader_that_hears_another_is_isolated_only_while_its_dis
     within(long_after, "it hears the other, and no leader").await;
     b.set_stall(Some(Stall::Disk));
     assert!(b.is_isolated());
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 1)]
+async fn leader_that_cannot_save_a_vote_names_its_successors_and_keeps_no_request_waiting() {
+    let world = World::of(&["a", "b", "c"], patient()).await;
+    world.put(1, b"one").await;
+    let [a, b] = ["a", "b"].map(|name| &world.node(name).raft);
+    let is_open = |member: &Member| member.status.as_ref().is_some_and(|status| !status.sealed);
+    until(|| a.configuration().iter().all(is_open), "all may lead").await;
+    let before = a.begin().await.unwrap().leadership;
+    let hung = world.node("a").log.hold_votes().await;
+    let replaced = a.transfer_leader(b.id()).await;
+    assert!(replaced.is_err() && a.is_leader(), "its raft has not noticed");
+    let waiting = async { tokio::join!(a.begin(), a.propose(entry(before, 2, b"late"))) };
+    let mut waiting = std::pin::pin!(waiting);
+    assert!(futures_util::FutureExt::now_or_never(&mut waiting).is_none());
+
+    a.set_stall(Some(Stall::Disk));
+    let (read, written) = within(waiting, "the requests are let go").await;
+    assert!(matches!((read, written), (Err(LogError::NotLeader), Err(LogError::Unknown))));
+    let names = async |name: Option<&str>| {
+        let (id, mut known) = (name.map(|name| world.id(name)), a.leader());
+        let named = known.wait_for(|known| known.as_ref().map(|leader| leader.id) == id);
+        within(named, "it knows who leads").await.unwrap();
+    };
+    names(Some("b")).await;
+    assert!(a.is_left_behind());
+    world.cut("a", true);
+    names(None).await;
+    b.transfer_leader(world.id("c")).await.unwrap();
+    world.cut("a", false);
+    names(Some("c")).await;
+
+    drop(hung);
+    // Raft answers the first after all that has piled up before it, the second once that is saved.
+    for _ in 0..2 {
+        a.is_initialized().await.unwrap();
+    }
+    let vote = world.node("a").log.clone().read_vote().await.unwrap().unwrap();
+    assert!(!vote.committed || vote.leader_id.node_id == b.id(), "its messages were kept");
+    a.set_stall(None);
+    until(|| !a.is_left_behind(), "its raft has caught up").await;
+    world.put(1, b"two").await;
+    world.holds("a", 1, b"two").await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 1)]
+async fn standby_whose_disk_hangs_leaves_reads_to_the_leader() {
+    let world = World::of(&["a", "b", "c"], patient()).await;
+    world.put(1, b"one").await;
+    world.holds("b", 1, b"one").await;
+    let b = world.node("b");
+    let log = FollowerLog::new(b.raft.clone(), b.cluster.peers());
+    within(
+        async {
+            while log.begin().await.is_err() {
+                tokio::task::yield_now().await;
+            }
+        },
+        "a read",
+    )
+    .await;
+    b.raft.set_stall(Some(Stall::Disk));
+    assert!(matches!(log.begin().await, Err(LogError::NotLeader)));
 }
 
 /// Raft names the last leader until another is elected: for ever, to a node that is cut off.
