@@ -89,22 +89,17 @@ pub(super) async fn slow(scene: &mut Scene<'_>) -> Result<Effect, String> {
 
 /// It has to make way: what it commits without its disk only fills its memory.
 pub(super) async fn hung_of_leader(scene: &mut Scene<'_>) -> Result<Effect, String> {
-    let victims = scene.leader().await?;
-    hang(scene, &victims, &victims).await
+    let hung = scene.leader().await?;
+    Ok(Effect { spares_leader: false, ..hang(scene, &hung).await? })
 }
 
-/// Not even its own clients may notice.
 pub(super) async fn hung_of_standby(scene: &mut Scene<'_>) -> Result<Effect, String> {
     let hung = scene.standby().await?;
-    hang(scene, &hung, &[]).await
+    hang(scene, &hung).await
 }
 
-/// As a volume that takes no more writes: the node lives, and talks.
-async fn hang(
-    scene: &mut Scene<'_>,
-    hung: &[Arc<Node>],
-    victims: &[Arc<Node>],
-) -> Result<Effect, String> {
+/// As a volume that takes no more writes: the node lives, and talks. Not even its own clients may see an error.
+async fn hang(scene: &mut Scene<'_>, hung: &[Arc<Node>]) -> Result<Effect, String> {
     let all_frozen = RefCell::new(Vec::new());
     let strike = async || {
         for node in hung {
@@ -117,7 +112,7 @@ async fn hang(
     };
     let heal = async || {
         for (node, frozen, was_active) in all_frozen.take() {
-            // It cannot follow its successor, and has to tell a load balancer so.
+            // It cannot take its successor's log, and has to tell a load balancer so.
             if was_active {
                 node.until("to answer 474", async || Ok(node.health().await == Some(474))).await?;
             }
@@ -125,7 +120,7 @@ async fn hang(
         }
         Ok(())
     };
-    scene.strike(victims, 0..4000, strike, heal).await
+    scene.strike(&[], 0..4000, strike, heal).await
 }
 
 /// One full disk of several stops nobody.

@@ -147,7 +147,6 @@ impl Fault {
                 | Self::Minority
                 | Self::Bridge
                 | Self::SlowWire
-                | Self::HungDiskOfLeader
         )
     }
 
