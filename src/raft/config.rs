@@ -73,6 +73,8 @@ pub struct Options {
     pub log_bytes_kept: u64,
     /// So many entries after a snapshot, the next is made.
     pub snapshot_every_entries: u64,
+    /// Of timers, disk and peers, that may wait for raft to look at them.
+    pub notifications_max: u64,
     /// Threads of raft's own runtime. Two wake each other at most steps, which pays where cores are to spare.
     pub threads: usize,
 }
@@ -87,6 +89,7 @@ impl Default for Options {
             log_entries_kept: 200_000,
             log_bytes_kept: 1 << 30,
             snapshot_every_entries: 50_000,
+            notifications_max: 65_536,
             threads: if cores > 2 { 2 } else { 1 },
         }
     }
@@ -118,6 +121,7 @@ impl Options {
             // Entries come in groups already: followers need not wait for more.
             broadcast_submitted_on_append: Some(true),
             max_payload_entries: 1024,
+            notification_channel_size: Some(self.notifications_max),
             snapshot_policy: SnapshotPolicy::Never,
             max_in_snapshot_log_to_keep: self.log_entries_kept,
             purge_batch_size: 4096.min(self.log_entries_kept.max(1)),

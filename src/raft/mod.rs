@@ -221,6 +221,7 @@ impl RaftLog {
             runtime,
         });
         handle.spawn(members::care(Arc::downgrade(&log), every));
+        handle.spawn(watches::hold_ticks(Arc::downgrade(&log), every));
         Ok(log)
     }
 

@@ -1,7 +1,7 @@
 //! What raft reports, made into what the node above wants to know; and what must happen by
 //! itself.
 
-use std::sync::Arc;
+use std::sync::{Arc, Weak};
 use std::time::Duration;
 
 use metrics::counter;
@@ -11,7 +11,7 @@ use tokio::runtime::Handle;
 use tokio::sync::watch;
 use tokio::time::MissedTickBehavior;
 
-use super::candidacy::Candidacy;
+use super::candidacy::{Candidacy, Stall};
 use super::config::Options;
 use super::hearsay::Hearsay;
 use super::peers::Statuses;
@@ -192,6 +192,17 @@ async fn stand(raft: Raft, candidacy: Arc<Candidacy>, hearsay: Hearsay, options:
                 }
             }
         }
+    }
+}
+
+/// Stops raft's timer while a vote waits for a disk that hangs. Its ticks would fill raft's queue within minutes, and
+/// openraft then never goes on: it tells itself through that queue that the vote is saved.
+pub(super) async fn hold_ticks(log: Weak<RaftLog>, every: Duration) {
+    loop {
+        tokio::time::sleep(every).await;
+        let Some(log) = log.upgrade() else { return };
+        let is_held = log.stall() == Some(Stall::Disk) && log.witnesses.tap.is_saving_vote();
+        log.raft.runtime_config().tick(!is_held);
     }
 }
 

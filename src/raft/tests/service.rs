@@ -158,3 +158,36 @@ async fn raft_answers_while_its_only_thread_applies_a_large_entry() {
     assert_eq!((written.unwrap(), answer.is_ok()), (Applied::Committed, true));
     node.shutdown().await;
 }
+
+#[tokio::test]
+async fn a_node_goes_on_after_a_vote_took_more_ticks_to_save_than_rafts_queue_holds() {
+    let (log, timing) = (MemoryLogStore::default(), Timing::new(Profile::Fast, 1));
+    let parts = Parts {
+        id: 7,
+        log: log.clone(),
+        state: Arc::new(MemoryStateStore::default()),
+        observer: Arc::new(NoObserver),
+        peers: Arc::new(NoPeers),
+        options: Options { timing, notifications_max: 32, threads: 1, ..Options::default() },
+    };
+    let node = RaftLog::start(parts).await.unwrap();
+    node.set_candidate(true);
+    node.initialize([(7, NodeInfo::default())].into()).await.unwrap();
+    leads(&node).await;
+
+    let hung = log.hold_votes().await;
+    node.set_stall(Some(Stall::Disk));
+    let deposed = node.raft.append_entries(openraft::raft::AppendEntriesRequest {
+        vote: Vote::new_committed(5, 8),
+        prev_log_id: None,
+        entries: Vec::new(),
+        leader_commit: None,
+    });
+    // There are five ticks to a heartbeat.
+    assert!(tokio::time::timeout(timing.heartbeat * 32, deposed).await.is_err());
+    drop(hung);
+    node.set_stall(None);
+    let waiting = node.raft.wait(Some(Duration::from_secs(30)));
+    waiting.metrics(|now| now.current_term > 5, "its timer makes it stand").await.unwrap();
+    node.shutdown().await;
+}
