@@ -66,6 +66,13 @@ impl RaftLog {
         }
     }
 
+    /// Whether the others make a quorum of votes without this leader's, whatever they lack of the log.
+    pub(super) fn can_others_elect(&self) -> bool {
+        let membership = self.raft.server_metrics().borrow_watched().membership_config.clone();
+        let is_there = answering(&self.statuses, self.options.timing.heartbeat);
+        spare(membership.get_joint_config(), self.id, (is_there, |_| true), 0) == Spare::Now
+    }
+
     async fn ask_to_be_spared(&self, peers: &dyn Peers, leader: &Leader) -> Spare {
         let channel = peers.channel(leader.id, &leader.info, Lane::Read);
         let header = proto::Header { version: VERSION, sender: self.id, target: leader.id };
@@ -79,16 +86,19 @@ impl RaftLog {
     }
 }
 
+/// Whether a node answers this leader, and could vote: one that is stalled may be unable to save that.
+fn answering(statuses: &Statuses, heartbeat: Duration) -> impl Fn(u64) -> bool {
+    let (heard, recent) = (statuses.all(), THERE.max(heartbeat * 3));
+    move |id| {
+        heard.get(&id).is_some_and(|heard| !heard.status.stalled && heard.at.elapsed() <= recent)
+    }
+}
+
 /// As the leader knows it.
 pub(super) fn spare_now(raft: &Raft, statuses: &Statuses, node: u64, heartbeat: Duration) -> Spare {
     let metrics = raft.metrics().borrow_watched().clone();
-    let heard = statuses.all();
-    let recent = THERE.max(heartbeat * 3);
-    let is_there = |id: u64| {
-        // One that is stalled may be unable to save a vote.
-        let heard = heard.get(&id).filter(|heard| !heard.status.stalled);
-        id == metrics.id || heard.is_some_and(|heard| heard.at.elapsed() <= recent)
-    };
+    let is_answering = answering(statuses, heartbeat);
+    let is_there = |id: u64| id == metrics.id || is_answering(id);
     let matched = |id: u64| metrics.replication.as_ref()?.get(&id)?.as_ref().map(|id| id.index);
     let committed = metrics.local_committed.map(|id| id.index).unwrap_or_default();
     let has_log = |id: u64| {

@@ -14,7 +14,6 @@ use tokio::time::Instant;
 
 use super::RaftLog;
 use super::candidacy::Stall;
-use super::departure::{Spare, spare_now};
 use super::following::Lead;
 use super::peers::NodeStatus;
 use super::types::{NodeInfo, TypeConfig};
@@ -294,9 +293,8 @@ impl RaftLog {
 
     /// One whose disk hangs can give no vote. Where that would be needed it leads on, and answers reads.
     fn can_be_replaced(&self) -> bool {
-        let heartbeat = self.options.timing.heartbeat;
-        self.candidacy.stall() != Some(Stall::Disk)
-            || spare_now(&self.raft, &self.statuses, self.id, heartbeat) == Spare::Now
+        // It waits for nobody to catch up: that may take a snapshot, which it cannot make.
+        self.candidacy.stall() != Some(Stall::Disk) || self.can_others_elect()
     }
 
     /// Hands leadership to `to` and waits until another node leads, for at most one election

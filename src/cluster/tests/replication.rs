@@ -315,19 +315,32 @@ async fn leadership_goes_to_whoever_is_unsealed_when_it_is_handed_over() {
     world.holds("a", 2, b"two").await;
 }
 
+async fn with_log_withheld_from_c(profile: Profile, withheld: bool) -> World {
+    let mut world = World::new(profile);
+    let behind = world.identity("c").id();
+    world.withheld_from = withheld.then_some(behind);
+    for name in ["a", "b", "c"] {
+        world.start(name).await;
+    }
+    let members = ["a", "b", "c"].map(|name| (world.id(name), world.node(name).info.clone()));
+    world.node("a").raft.set_candidate(true);
+    world.node("a").raft.initialize(members.into()).await.unwrap();
+    world.put_through(|name| name == "a", 1, b"one").await;
+    world
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 1)]
+async fn leader_whose_disk_hangs_makes_way_though_a_voter_lacks_the_log() {
+    let world = with_log_withheld_from_c(Profile::Wan, true).await;
+    world.node("b").raft.set_candidate(true);
+    world.node("a").raft.set_stall(Some(Stall::Disk));
+    world.leader(|name| name == "b").await;
+}
+
 #[tokio::test(flavor = "multi_thread", worker_threads = 1)]
 async fn a_node_that_ends_stays_while_the_others_lack_the_log() {
     for (withheld, limit) in [(true, Duration::from_millis(600)), (false, DEADLINE)] {
-        let mut world = World::new(Profile::Lan);
-        let behind = world.identity("c").id();
-        world.withheld_from = withheld.then_some(behind);
-        for name in ["a", "b", "c"] {
-            world.start(name).await;
-        }
-        let members = ["a", "b", "c"].map(|name| (world.id(name), world.node(name).info.clone()));
-        world.node("a").raft.set_candidate(true);
-        world.node("a").raft.initialize(members.into()).await.unwrap();
-        world.put_through(|name| name == "a", 1, b"one").await;
+        let mut world = with_log_withheld_from_c(Profile::Lan, withheld).await;
         for name in ["a", "b"] {
             let (node, begun) = (world.node(name), tokio::time::Instant::now());
             node.raft.until_spared(node.cluster.peers().as_ref(), limit).await;
