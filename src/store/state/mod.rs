@@ -17,6 +17,7 @@ mod spread;
 mod table;
 mod view;
 mod walk;
+mod worker;
 
 pub use place::Kind;
 pub use snapshot::{SnapshotInfo, inspect, verify};
@@ -25,22 +26,18 @@ pub use walk::{SnapshotItem, walk};
 
 use std::path::Path;
 use std::sync::{Arc, Condvar, Mutex, MutexGuard, PoisonError, RwLock, RwLockReadGuard};
-use std::sync::{RwLockWriteGuard, atomic::AtomicBool, atomic::Ordering};
-use std::thread::JoinHandle;
-use std::time::Duration;
+use std::sync::{RwLockWriteGuard, atomic::AtomicBool};
 
 use bytes::Bytes;
-use tokio::time::Instant;
 
-use self::overlay::{Layer, Overlay};
+use self::overlay::Overlay;
 use self::place::Place;
-use self::spread::Spread;
-use self::table::{BYTES_EACH, Mark, RawKey};
+use self::table::Mark;
+use self::worker::{Control, Worker};
 use super::apply::{Effects, apply};
 use super::{EntryId, Error, Watermark};
 use crate::clock::Timestamp;
 use crate::record::{Applied, Changes, Leadership, RestoreStep, SealedBatch, SystemKey, ViewError};
-use crate::threads::Background;
 
 /// Told of each entry up to which the state would survive a power cut without the log: the log
 /// may be purged so far. Called on any of the state's threads; may not call the state.
@@ -307,25 +304,6 @@ struct Shared {
     failed: AtomicBool,
 }
 
-#[derive(Default)]
-struct Control {
-    /// Somebody waits for a checkpoint of what is applied.
-    wanted: bool,
-    /// How many of [`Hurry`] there are.
-    hurrying: usize,
-    closing: bool,
-    failure: Option<Error>,
-}
-
-/// While there is one, checkpoints make no pauses.
-struct Hurry<'s>(&'s Shared);
-
-impl Drop for Hurry<'_> {
-    fn drop(&mut self) {
-        self.0.control().hurrying -= 1;
-    }
-}
-
 impl Shared {
     fn in_turn<T>(
         &self,
@@ -346,119 +324,6 @@ impl Shared {
             self.changed.notify_all();
         }
         Ok(result)
-    }
-
-    fn wait_for_room(&self) -> Result<(), Error> {
-        let full = || self.read().bytes() >= self.options.overlay_bytes_max;
-        if !full() && !self.failed.load(Ordering::Acquire) {
-            return Ok(());
-        }
-        let waiting = |control: &mut Control| control.failure.is_none() && full();
-        let control = self.changed.wait_while(self.control(), waiting);
-        let control = control.unwrap_or_else(PoisonError::into_inner);
-        control.failure.as_ref().map_or(Ok(()), |error| Err(Error::Stopped(error.to_string())))
-    }
-
-    fn hurry(&self) -> Hurry<'_> {
-        self.control().hurrying += 1;
-        Hurry(self)
-    }
-
-    fn checkpoint(&self) -> Result<Option<EntryId>, Error> {
-        let _hurry = self.hurry();
-        self.checkpoint_unhurried()
-    }
-
-    fn checkpoint_unhurried(&self) -> Result<Option<EntryId>, Error> {
-        let Some(applied) = self.read().mark.applied else { return Ok(None) };
-        // An installed snapshot may take the state back: then nothing is left to wait for.
-        let pending = || {
-            let overlay = self.read();
-            overlay.committed < Some(applied) && overlay.committed != overlay.mark.applied
-        };
-        let mut control = self.control();
-        control.wanted |= pending();
-        self.changed.notify_all();
-        let waiting =
-            |control: &mut Control| control.failure.is_none() && !control.closing && pending();
-        let control = self.changed.wait_while(control, waiting);
-        let control = control.unwrap_or_else(PoisonError::into_inner);
-        match &control.failure {
-            Some(error) => Err(Error::Stopped(error.to_string())),
-            None if pending() => Err(Error::Stopped("it was closed".to_owned())),
-            None => Ok(self.read().committed),
-        }
-    }
-
-    /// The thread: waits until a checkpoint is due and makes it; `false` when it is to end.
-    fn step(&self) -> bool {
-        let idle = |control: &mut Control| {
-            !self.is_due() && !control.wanted && !control.closing && control.failure.is_none()
-        };
-        let control = self.changed.wait_while(self.control(), idle);
-        let mut control = control.unwrap_or_else(PoisonError::into_inner);
-        if control.closing || control.failure.is_some() {
-            return false;
-        }
-        control.wanted = false;
-        drop(control);
-        let result = self.commit();
-        if let Err(error) = &result {
-            self.fail(error);
-        }
-        drop(self.control());
-        self.changed.notify_all();
-        result.map(|layer| layer.into_iter().for_each(|layer| self.free(layer))).is_ok()
-    }
-
-    /// Makes a checkpoint of what is applied; nothing where there is nothing new. Gives what memory need not hold
-    /// any more.
-    fn commit(&self) -> Result<Option<Arc<Layer>>, Error> {
-        let _committer = self.committer();
-        let Some(frozen) = self.write().freeze() else { return Ok(None) };
-        let Some(applied) = frozen.mark.applied else { return Ok(None) };
-        if !self.flushed.wait(applied.index) {
-            return Err(Error::Stopped("the log has stopped".to_owned()));
-        }
-        let checkpoint = self.read().checkpoint.clone();
-        let mark = (RawKey::mark(), Some(frozen.mark.encode()));
-        let (mut work, mut spread) = (Background::begin(), Spread::begin(Instant::now()));
-        checkpoint.commit(&mut frozen.layer.encoded().chain([mark]).inspect(|(_, value)| {
-            work.give_way(|| self.is_due());
-            if spread.count(BYTES_EACH + value.as_ref().map_or(0, Vec::len)) {
-                let pause = self.pause(&mut spread);
-                let is_unhurried = |control: &mut Control| control.hurrying == 0;
-                drop(self.changed.wait_timeout_while(self.control(), pause, is_unhurried));
-            }
-        }))?;
-        self.write().thaw();
-        if let Some(durable) = self.place.committed(&*checkpoint, applied, frozen.layer.bytes)? {
-            (self.on_durable)(durable);
-        }
-        Ok(Some(frozen.layer))
-    }
-
-    /// After a step of a checkpoint. Zero where somebody waits for it, or writes soon would.
-    fn pause(&self, spread: &mut Spread) -> Duration {
-        let is_awaited = self.control().hurrying > 0;
-        let is_filling = self.read().bytes() >= self.options.overlay_bytes_max / 2;
-        if is_awaited || is_filling || self.is_due() {
-            spread.skip_pause(Instant::now());
-            return Duration::ZERO;
-        }
-        spread.end_step(Instant::now(), self.read().active_bytes())
-    }
-
-    /// It is wiped, which takes long too. Where a reader has it yet, that one frees it.
-    fn free(&self, layer: Arc<Layer>) {
-        let Some(Layer { records, .. }) = Arc::into_inner(layer) else { return };
-        let mut work = Background::begin();
-        records.into_iter().for_each(|_| work.give_way(|| self.is_due()));
-    }
-
-    /// Whether the next checkpoint is to begin.
-    fn is_due(&self) -> bool {
-        self.read().active_bytes() >= self.options.checkpoint_bytes
     }
 
     fn install(&self, file: &Path) -> Result<SnapshotInfo, Error> {
@@ -527,13 +392,6 @@ impl Shared {
         self.changes.reach(id.index);
     }
 
-    fn fail(&self, error: &Error) {
-        tracing::error!(%error, "the state can make no checkpoint");
-        self.control().failure.get_or_insert(error.clone());
-        self.failed.store(true, Ordering::Release);
-        self.changed.notify_all();
-    }
-
     fn committer(&self) -> MutexGuard<'_, ()> {
         self.committer.lock().unwrap_or_else(PoisonError::into_inner)
     }
@@ -548,43 +406,6 @@ impl Shared {
 
     fn write(&self) -> RwLockWriteGuard<'_, Overlay> {
         self.overlay.write().unwrap_or_else(PoisonError::into_inner)
-    }
-}
-
-/// The thread that makes checkpoints.
-struct Worker {
-    shared: Arc<Shared>,
-    running: Mutex<Option<JoinHandle<()>>>,
-}
-
-impl Worker {
-    fn start(shared: Arc<Shared>, folder: &Path) -> Result<Self, Error> {
-        let committer = shared.clone();
-        let thread = crate::threads::spawn("state-checkpoint", move || while committer.step() {})
-            .map_err(Error::io("start a thread for", folder))?;
-        Ok(Self { shared, running: Mutex::new(Some(thread)) })
-    }
-
-    fn close(&self) -> Result<(), Error> {
-        let thread = self.running.lock().unwrap_or_else(PoisonError::into_inner).take();
-        let Some(thread) = thread else { return Ok(()) };
-        let result = self.shared.checkpoint();
-        self.shared.control().closing = true;
-        self.shared.changed.notify_all();
-        if thread.join().is_err() {
-            return Err(Error::Stopped("the checkpoint thread has panicked".to_owned()));
-        }
-        result?;
-        let checkpoint = self.shared.read().checkpoint.clone();
-        self.shared.place.close(&*checkpoint)
-    }
-}
-
-impl Drop for Worker {
-    fn drop(&mut self) {
-        if let Err(error) = self.close() {
-            tracing::error!(%error, "the state did not close cleanly");
-        }
     }
 }
 

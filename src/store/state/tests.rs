@@ -6,7 +6,11 @@ use std::ops::ControlFlow;
 use std::path::Path;
 use std::sync::mpsc;
 use std::thread;
+use std::time::Duration;
 
+use tokio::time::Instant;
+
+use super::spread::Spread;
 use super::*;
 use crate::clock::Timestamp;
 use crate::record::{
