@@ -3,6 +3,7 @@ mod harness;
 mod joining;
 mod membership;
 mod replication;
+mod retention;
 mod succession;
 mod trust;
 mod witness;

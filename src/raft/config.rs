@@ -141,5 +141,5 @@ pub const TRANSACTION_BYTES_MOST: usize = 32 * 1024 * 1024;
 pub(super) const BACKOFF: [Duration; 3] =
     [Duration::from_millis(20), Duration::from_millis(50), Duration::from_millis(100)];
 
-/// For all of a snapshot.
+/// For a snapshot to be exported, for each piece to be taken, and for it to be installed.
 pub(super) const SNAPSHOT_TIMEOUT: Duration = Duration::from_secs(600);

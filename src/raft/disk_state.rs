@@ -103,6 +103,10 @@ impl StateStore for DiskStateStore {
         Ok(Image::File(file))
     }
 
+    fn export_into(&self, output: &mut dyn io::Write) -> io::Result<()> {
+        self.state.export_into(output).map(drop).map_err(io::Error::other)
+    }
+
     fn inspect(&self, image: &Image) -> io::Result<Position> {
         let Image::File(file) = image else { return Err(other_kind()) };
         let info = verify(file.path()).map_err(io::Error::other)?;

@@ -24,6 +24,12 @@ pub struct MemoryStateStore {
 }
 
 impl MemoryStateStore {
+    fn encoded(&self) -> Vec<u8> {
+        // Held, so that nothing is applied in between.
+        let position = self.position();
+        encode(&position, self.state.tables()).encode_to_vec()
+    }
+
     fn position(&self) -> MutexGuard<'_, Position> {
         self.position.lock().unwrap_or_else(PoisonError::into_inner)
     }
@@ -63,9 +69,11 @@ impl StateStore for MemoryStateStore {
     }
 
     fn export(&self) -> io::Result<Image> {
-        // Held, so that nothing is applied in between.
-        let position = self.position();
-        Ok(Image::Memory(encode(&position, self.state.tables()).encode_to_vec()))
+        Ok(Image::Memory(self.encoded()))
+    }
+
+    fn export_into(&self, output: &mut dyn io::Write) -> io::Result<()> {
+        output.write_all(&self.encoded())
     }
 
     fn inspect(&self, image: &Image) -> io::Result<Position> {

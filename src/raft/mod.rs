@@ -22,6 +22,7 @@ mod peers;
 mod proposals;
 mod read_index;
 mod recover;
+mod retention;
 mod service;
 mod sizes;
 mod snapshot;
@@ -73,6 +74,7 @@ use network::Network;
 use peers::Statuses;
 use proposals::Proposals;
 use read_index::ReadIndex;
+use retention::keep_short;
 use state_machine::StateMachine;
 use tap::{Tap, TappedLog};
 use witness::Witnesses;
@@ -178,10 +180,12 @@ impl RaftLog {
         let statuses = Arc::new(Statuses::default());
         let machine = StateMachine::new(parts.state.clone(), parts.observer)?;
         let (applied, sizes) = (machine.applied_watch(), machine.sizes());
+        let own = Arc::new(OwnStatus::default());
         let network = Network {
             id: parts.id,
             peers: parts.peers.clone(),
             statuses: statuses.clone(),
+            own: own.clone(),
             backoff: config::BACKOFF.to_vec(),
             snapshot_timeout: config::SNAPSHOT_TIMEOUT,
         };
@@ -191,8 +195,7 @@ impl RaftLog {
             .map_err(|error| StartError::Storage(error.to_string()))?
             .map_err(|fatal| StartError::Storage(fatal.to_string()))?;
         raft.runtime_config().elect(false);
-        let own = Arc::new(OwnStatus::default());
-        let started = watches::start(&handle, &raft, &candidacy, &statuses, &parts.options, sizes);
+        let started = watches::start(&handle, &raft, &candidacy, &statuses, &parts.options);
         let every = parts.options.timing.heartbeat;
         let patience = parts.options.timing.election_max;
         let witnesses =
@@ -220,6 +223,8 @@ impl RaftLog {
             raft,
             runtime,
         });
+        let (raft, options) = (log.raft.clone(), log.options.clone());
+        handle.spawn(keep_short(raft, options, sizes, log.statuses.clone(), log.own.clone()));
         handle.spawn(members::care(Arc::downgrade(&log), every));
         handle.spawn(watches::hold_ticks(Arc::downgrade(&log), every));
         Ok(log)

@@ -1,6 +1,7 @@
 //! Raft's messages on their way out.
 
 mod appends;
+mod snapshots;
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -21,8 +22,9 @@ use tokio::time::Instant;
 use tonic::Streaming;
 use tonic::transport::Channel;
 
+use super::OwnStatus;
 use super::peers::{Lane, Peers, Statuses};
-use super::snapshot::{SnapshotData, chunks};
+use super::snapshot::SnapshotData;
 use super::types::{
     LogId, NodeInfo, TypeConfig, Vote, decode_log_id_option, decode_vote, encode_entry,
     encode_log_id, encode_vote,
@@ -36,6 +38,7 @@ pub(super) struct Network {
     pub(super) id: u64,
     pub(super) peers: Arc<dyn Peers>,
     pub(super) statuses: Arc<Statuses>,
+    pub(super) own: Arc<OwnStatus>,
     /// Between two attempts to reach a node; the last one for all further ones.
     pub(super) backoff: Vec<Duration>,
     pub(super) snapshot_timeout: Duration,
@@ -54,6 +57,7 @@ impl Network {
             lane,
             heartbeats: None,
             statuses: self.statuses.clone(),
+            own: self.own.clone(),
             backoff: self.backoff.clone(),
             snapshot_timeout: self.snapshot_timeout,
             measured: Measured::of(&node.name),
@@ -84,6 +88,7 @@ pub(super) struct Connection {
     lane: Lane,
     heartbeats: Option<Heartbeats>,
     statuses: Arc<Statuses>,
+    own: Arc<OwnStatus>,
     backoff: Vec<Duration>,
     snapshot_timeout: Duration,
     measured: Measured,
@@ -244,15 +249,14 @@ impl RaftNetworkV2<TypeConfig> for Connection {
         cancel: impl Future<Output = ReplicationClosed> + Send + 'static,
         _option: RPCOption,
     ) -> Result<SnapshotResponse<TypeConfig>, StreamingError<TypeConfig>> {
-        let header =
-            proto::SnapshotHeader { header: Some(self.header), vote: Some(encode_vote(&vote)) };
-        let messages = chunks(header, snapshot.snapshot);
-        let call = within(self.snapshot_timeout, self.client.install_snapshot(messages));
+        let SnapshotData::Live(state) = snapshot.snapshot else {
+            return Err(unreachable_because("a node sends no state but its own").into());
+        };
         let response = tokio::select! {
             closed = cancel => return Err(StreamingError::Closed(closed)),
-            response = call => response?,
+            response = self.send_snapshot(&vote, state) => response?,
         };
-        let vote = decode_vote(response.into_inner().vote.as_ref());
+        let vote = decode_vote(response.vote.as_ref());
         Ok(SnapshotResponse::new(vote.map_err(|error| unreachable_for(&error))?))
     }
 

@@ -11,6 +11,7 @@ use tonic::transport::Channel;
 use super::following::Following;
 use super::hearsay::Hearsay;
 use super::pace::Pace;
+use super::retention::Retention;
 use super::types::NodeInfo;
 use crate::clock::Timestamp;
 use crate::proto::cluster as proto;
@@ -90,6 +91,7 @@ pub(super) struct Statuses {
     pub(super) hearsay: Hearsay,
     pub(super) heartbeats: Pace,
     pub(super) entries: Pace,
+    pub(super) retention: Retention,
 }
 
 impl Default for Statuses {
@@ -102,6 +104,7 @@ impl Default for Statuses {
             hearsay: Hearsay::default(),
             heartbeats: Pace::of_heartbeats(),
             entries: Pace::of_entries(),
+            retention: Retention::default(),
         }
     }
 }

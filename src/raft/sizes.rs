@@ -30,23 +30,31 @@ impl Sizes {
     /// Bytes of the entries after `index`, to a mark's exactness.
     pub(super) fn after(&self, index: u64) -> u64 {
         let sizes = self.0.lock().unwrap_or_else(PoisonError::into_inner);
-        let before = sizes.marks.iter().rev().find(|(mark, _)| *mark <= index);
-        sizes.total.saturating_sub(before.map_or(0, |(_, total)| *total))
+        let count = sizes.marks.partition_point(|(mark, _)| *mark <= index);
+        sizes.total.saturating_sub(sizes.last_of(count).map_or(0, |(_, total)| total))
     }
 
     /// The entry up to which the log may go, of those up to `limit`, so that it keeps no more
-    /// than so many bytes; what it names is forgotten.
+    /// than so many bytes.
     pub(super) fn excess(&self, kept: u64, limit: u64) -> Option<u64> {
+        let sizes = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let may_go = |(index, total): &(u64, u64)| *index <= limit && sizes.total - total >= kept;
+        sizes.last_of(sizes.marks.partition_point(may_go)).map(|(index, _)| index)
+    }
+
+    /// Nobody will ask about entries before this one.
+    pub(super) fn forget(&self, purged: u64) {
         let mut sizes = self.0.lock().unwrap_or_else(PoisonError::into_inner);
-        let mut found = None;
-        while let Some((index, total)) = sizes.marks.front().copied()
-            && index <= limit
-            && sizes.total.saturating_sub(total) >= kept
-        {
+        while sizes.marks.get(1).is_some_and(|(index, _)| *index <= purged) {
             sizes.marks.pop_front();
-            found = Some(index);
         }
-        found
+    }
+}
+
+impl Marks {
+    /// Of the first so many.
+    fn last_of(&self, count: usize) -> Option<(u64, u64)> {
+        self.marks.get(count.checked_sub(1)?).copied()
     }
 }
 

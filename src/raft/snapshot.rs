@@ -7,15 +7,12 @@ use std::io;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-use bytes::Bytes;
-use futures_util::Stream;
 use sha2::{Digest as _, Sha256};
 use tokio::fs::{File, OpenOptions};
-use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
+use tokio::io::AsyncWriteExt as _;
 
 use super::state::StateStore;
 use crate::proto::cluster as proto;
-use crate::proto::cluster::snapshot_chunk::Part;
 
 /// What raft passes around as a snapshot.
 pub(super) enum SnapshotData {
@@ -51,98 +48,6 @@ impl Drop for SnapshotFile {
             Ok(()) => {}
             Err(error) if error.kind() == io::ErrorKind::NotFound => {}
             Err(error) => tracing::warn!(%error, "a snapshot file stays behind"),
-        }
-    }
-}
-
-/// The messages that carry a snapshot. Where it cannot be read they end early, and the receiver
-/// refuses what lacks its end.
-pub(super) fn chunks(
-    header: proto::SnapshotHeader,
-    data: SnapshotData,
-) -> impl Stream<Item = proto::SnapshotChunk> + Send + 'static {
-    let sending = Sending::Start(Box::new(header), data);
-    futures_util::stream::unfold(sending, |sending| async move {
-        match sending.next().await {
-            Ok(next) => next,
-            Err(error) => {
-                tracing::error!(%error, "a snapshot cannot be sent");
-                None
-            }
-        }
-    })
-}
-
-enum Sending {
-    Start(Box<proto::SnapshotHeader>, SnapshotData),
-    Data(Box<Data>),
-    Ended,
-}
-
-struct Data {
-    source: Source,
-    hash: Sha256,
-    bytes: u64,
-    /// Its file goes when all is sent.
-    _image: Image,
-}
-
-enum Source {
-    Memory(Bytes),
-    File(File),
-}
-
-impl Sending {
-    async fn next(self) -> io::Result<Option<(proto::SnapshotChunk, Self)>> {
-        match self {
-            Self::Start(header, data) => Self::start(*header, data).await.map(Some),
-            Self::Data(mut sending) => {
-                let data = sending.source.chunk().await?;
-                if data.is_empty() {
-                    let digest = sending.hash.finalize().to_vec().into();
-                    let end = Part::End(proto::SnapshotEnd { bytes: sending.bytes, digest });
-                    return Ok(Some((proto::SnapshotChunk { part: Some(end) }, Self::Ended)));
-                }
-                sending.hash.update(&data);
-                sending.bytes = sending.bytes.saturating_add(data.len() as u64);
-                let chunk = proto::SnapshotChunk { part: Some(Part::Data(data)) };
-                Ok(Some((chunk, Self::Data(sending))))
-            }
-            Self::Ended => Ok(None),
-        }
-    }
-
-    async fn start(
-        header: proto::SnapshotHeader,
-        data: SnapshotData,
-    ) -> io::Result<(proto::SnapshotChunk, Self)> {
-        let mut image = match data {
-            SnapshotData::Received(image) => image,
-            SnapshotData::Live(state) => {
-                let export = tokio::task::spawn_blocking(move || state.export());
-                export.await.map_err(io::Error::other)??
-            }
-        };
-        let source = match &mut image {
-            Image::Memory(bytes) => Source::Memory(std::mem::take(bytes).into()),
-            Image::File(file) => Source::File(File::open(file.path()).await?),
-        };
-        let chunk = proto::SnapshotChunk { part: Some(Part::Header(header)) };
-        let data = Data { source, hash: Sha256::new(), bytes: 0, _image: image };
-        Ok((chunk, Self::Data(Box::new(data))))
-    }
-}
-
-impl Source {
-    /// Empty at the end.
-    async fn chunk(&mut self) -> io::Result<Bytes> {
-        match self {
-            Self::Memory(bytes) => Ok(bytes.split_to(bytes.len().min(CHUNK_BYTES))),
-            Self::File(file) => {
-                let mut buffer = Vec::with_capacity(CHUNK_BYTES);
-                file.take(CHUNK_BYTES as u64).read_to_end(&mut buffer).await?;
-                Ok(buffer.into())
-            }
         }
     }
 }
@@ -199,6 +104,3 @@ impl Receiving {
         }
     }
 }
-
-/// Of a snapshot, in one message.
-const CHUNK_BYTES: usize = 1024 * 1024;

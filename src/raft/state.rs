@@ -51,6 +51,12 @@ pub trait StateStore: Send + Sync + 'static {
     /// Where it cannot be read, or the file not be written.
     fn export(&self) -> io::Result<Image>;
 
+    /// The same bytes as [`Self::export`], without a file. Blocks.
+    ///
+    /// # Errors
+    /// Where it cannot be read, or `output` fails.
+    fn export_into(&self, output: &mut dyn io::Write) -> io::Result<()>;
+
     /// Checks a snapshot, all of it, and tells how far it goes. Blocks.
     ///
     /// # Errors

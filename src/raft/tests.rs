@@ -89,6 +89,7 @@ async fn entries_are_asked_for_before_a_node_that_refuses_connections_is_called(
         id: 7,
         peers: Arc::new(NoPeers),
         statuses: Arc::default(),
+        own: Arc::default(),
         backoff: Vec::new(),
         snapshot_timeout: DEADLINE,
     };

@@ -15,7 +15,6 @@ use super::candidacy::{Candidacy, Stall};
 use super::config::Options;
 use super::hearsay::Hearsay;
 use super::peers::Statuses;
-use super::sizes::Sizes;
 use super::types::{LogId, NodeInfo, leadership};
 use super::{Raft, RaftLog};
 use crate::record::Leadership;
@@ -72,7 +71,6 @@ pub(super) fn start(
     candidacy: &Arc<Candidacy>,
     statuses: &Arc<Statuses>,
     options: &Options,
-    sizes: Arc<Sizes>,
 ) -> Watches {
     let (leader, leader_seen) = watch::channel(None);
     let (stopped, stopped_seen) = watch::channel(None);
@@ -84,7 +82,6 @@ pub(super) fn start(
         statuses.hearsay.clone(),
         options.clone(),
     ));
-    runtime.spawn(keep_short(raft.clone(), options.clone(), sizes));
     Watches { leader: leader_seen, stopped: stopped_seen }
 }
 
@@ -205,39 +202,3 @@ pub(super) async fn hold_ticks(log: Weak<RaftLog>, every: Duration) {
         log.raft.runtime_config().tick(!is_held);
     }
 }
-
-/// Makes a snapshot every so many entries or bytes; raft then lets go of the log before it, but
-/// for so many entries, and this for so many bytes.
-async fn keep_short(raft: Raft, options: Options, sizes: Arc<Sizes>) {
-    let mut data = raft.data_metrics();
-    let mut asked = 0;
-    loop {
-        let (applied, snapshot) = {
-            let data = data.borrow_watched();
-            let index = |id: Option<LogId>| id.map_or(0, |id| id.index);
-            (index(data.last_applied), index(data.snapshot))
-        };
-        let since = snapshot.max(asked);
-        let due = applied >= since.saturating_add(options.snapshot_every_entries)
-            || sizes.after(since) >= options.log_bytes_kept / 4;
-        if due && applied > since {
-            asked = applied;
-            if raft.trigger().snapshot().await.is_err() {
-                return;
-            }
-        }
-        if let Some(upto) = sizes.excess(options.log_bytes_kept, snapshot)
-            && raft.trigger().purge_log(upto).await.is_err()
-        {
-            return;
-        }
-        // Not for each entry: nothing here is urgent.
-        tokio::time::sleep(LENGTH_LOOK).await;
-        if data.changed().await.is_err() {
-            return;
-        }
-    }
-}
-
-/// Between two looks at the length of the log.
-const LENGTH_LOOK: Duration = Duration::from_millis(10);

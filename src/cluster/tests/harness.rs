@@ -36,6 +36,8 @@ pub(super) struct World {
     pub(super) on_disk: bool,
     /// Whoever is started now sends no log to that node.
     pub(super) withheld_from: Option<u64>,
+    /// Of whoever is started now.
+    pub(super) observer: Arc<dyn ApplyObserver>,
     pub(super) nodes: BTreeMap<&'static str, Node>,
 }
 
@@ -193,6 +195,7 @@ impl World {
             options,
             on_disk: false,
             withheld_from: None,
+            observer: Arc::new(NoObserver),
             nodes: BTreeMap::new(),
         }
     }
@@ -313,7 +316,7 @@ impl World {
         state: Arc<dyn StateStore>,
         peers: Arc<dyn Peers>,
     ) -> Arc<RaftLog> {
-        let (observer, options) = (Arc::new(NoObserver), self.options.clone());
+        let (observer, options) = (self.observer.clone(), self.options.clone());
         let parts = Parts { id, log, state, observer, peers, options };
         RaftLog::start(parts).await.unwrap()
     }
@@ -456,4 +459,18 @@ impl Node {
 
 pub(super) async fn within<T>(future: impl Future<Output = T>, what: &str) -> T {
     tokio::time::timeout(DEADLINE, future).await.unwrap_or_else(|_| panic!("in time: {what}"))
+}
+
+/// A busy machine causes no election.
+pub(super) fn patient() -> Options {
+    Options { timing: Timing::new(Profile::Wan, 1), ..Options::default() }
+}
+
+pub(super) async fn until(holds: impl Fn() -> bool, what: &str) {
+    let waiting = async {
+        while !holds() {
+            tokio::time::sleep(Options::default().timing.heartbeat).await;
+        }
+    };
+    within(waiting, what).await;
 }

@@ -11,20 +11,6 @@ fn options() -> Options {
     Options::default()
 }
 
-/// A busy machine causes no election.
-fn patient() -> Options {
-    Options { timing: Timing::new(Profile::Wan, 1), ..options() }
-}
-
-async fn until(holds: impl Fn() -> bool, what: &str) {
-    let waiting = async {
-        while !holds() {
-            tokio::time::sleep(options().timing.heartbeat).await;
-        }
-    };
-    within(waiting, what).await;
-}
-
 #[tokio::test(flavor = "multi_thread", worker_threads = 1)]
 async fn writes_reach_every_node_and_survive_the_leader() {
     let mut world = World::of(&["a", "b", "c"], options()).await;
@@ -241,9 +227,11 @@ async fn finds_all_again(mut world: World) {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 1)]
 async fn a_node_that_missed_what_the_log_has_let_go_gets_the_state() {
-    for on_disk in [false, true] {
+    for (on_disk, room) in [(false, 0), (true, 0), (true, u64::MAX)] {
         let options = Options { log_entries_kept: 0, ..options() };
-        gets_the_state(World::with(&["a"], options, on_disk).await).await;
+        let world = World::with(&["a"], options, on_disk).await;
+        world.node("a").raft.set_disk_room(room);
+        gets_the_state(world).await;
     }
 }
 

@@ -205,6 +205,9 @@ impl Appends {
             self.under_way.pop_front().ok_or_else(|| unreachable_because("an answer too many"))?;
         Ok(match decode_append(response, previous)? {
             AppendEntriesResponse::Success => {
+                if self.statuses.retention.is_given_up(last.map_or(0, |id| id.index)) {
+                    return Err(unreachable_because("too far behind for the log to be kept"));
+                }
                 if let Some(sent) = sent_busy {
                     self.keep_pace(sent);
                 }

@@ -1,4 +1,5 @@
 mod appends;
+mod snapshots;
 
 use std::pin::Pin;
 
@@ -25,6 +26,8 @@ struct Echo {
     silent: Arc<Notify>,
     /// Where given, each message is accepted once this has ended.
     script: Option<Script>,
+    /// Gets the snapshots, which are never answered.
+    snapshots: Option<mpsc::Sender<Streaming<proto::SnapshotChunk>>>,
 }
 
 type Script = Arc<dyn Fn(proto::AppendRequest) -> BoxFuture<'static, ()> + Send + Sync>;
@@ -98,9 +101,11 @@ impl Raft for Echo {
 
     async fn install_snapshot(
         &self,
-        _: Request<Streaming<proto::SnapshotChunk>>,
+        request: Request<Streaming<proto::SnapshotChunk>>,
     ) -> Result<Response<proto::SnapshotResponse>, Status> {
-        Err(Status::unimplemented("snapshot"))
+        let calls = self.snapshots.as_ref().ok_or_else(|| Status::unimplemented("snapshot"))?;
+        calls.send(request.into_inner()).await.unwrap();
+        std::future::pending().await
     }
 
     async fn read_index(
@@ -149,6 +154,7 @@ fn echoing(listener: TcpListener, echo: Echo) -> (Network, tokio::task::JoinHand
         id: 7,
         peers: Arc::new(At(Endpoint::from_shared(format!("http://{address}")).unwrap())),
         statuses: Arc::default(),
+        own: Arc::default(),
         backoff: Vec::new(),
         snapshot_timeout: STALL,
     };

@@ -13,7 +13,9 @@ fn the_log_goes_as_far_as_bytes_and_snapshot_allow() {
     assert_eq!(sizes.excess(mebibytes(10), 10), None, "all of it fits");
     assert_eq!(sizes.excess(mebibytes(4), 3), Some(3), "no further than the snapshot");
     assert_eq!(sizes.excess(mebibytes(4), 10), Some(6));
-    assert_eq!(sizes.excess(mebibytes(4), 10), None, "it has gone already");
+    sizes.forget(6);
+    assert_eq!(sizes.excess(mebibytes(5), 10), None, "it has gone already");
+    assert_eq!(sizes.after(6), mebibytes(4));
     assert_eq!(sizes.after(9), mebibytes(1));
 }
 

@@ -244,12 +244,29 @@ impl State {
     /// # Errors
     /// Where nothing was applied yet; where the file cannot be written.
     pub fn export(&self, file: &Path) -> Result<SnapshotInfo, Error> {
+        self.export_by(|checkpoint| snapshot::write_passing(checkpoint, file))
+    }
+
+    /// As [`Self::export`]. For as long as `output` takes, writes make LMDB grow, and sled makes no checkpoint.
+    ///
+    /// # Errors
+    /// Where nothing was applied yet; where `output` fails.
+    pub fn export_into(&self, output: &mut dyn std::io::Write) -> Result<SnapshotInfo, Error> {
+        self.export_by(|checkpoint| {
+            snapshot::write_into(checkpoint, output, Path::new("a snapshot"))
+        })
+    }
+
+    fn export_by(
+        &self,
+        write: impl FnOnce(&dyn checkpoint::Checkpoint) -> Result<SnapshotInfo, Error>,
+    ) -> Result<SnapshotInfo, Error> {
         let shared = &self.0.shared;
         shared.checkpoint()?;
         let checkpoint = shared.read().checkpoint.clone();
         // Where a point is not kept apart from what is committed meanwhile.
         let _committer = (!checkpoint.is_durable()).then(|| shared.committer());
-        snapshot::write_passing(&*checkpoint, file)
+        write(&*checkpoint)
     }
 
     /// Replaces the state by the snapshot's, once all of the file has been verified. The old one

@@ -9,7 +9,7 @@
 //! those of a checkpoint. No clock and no name of a node: equal states make equal files.
 
 use std::fs::{self, File};
-use std::io::{self, BufReader, BufWriter, Read as _, Seek as _, SeekFrom, Write as _};
+use std::io::{self, BufReader, BufWriter, Read as _, Seek as _, SeekFrom, Write};
 use std::ops::ControlFlow;
 use std::path::{Path, PathBuf};
 
@@ -125,7 +125,12 @@ pub(super) fn write_passing(
     checkpoint: &dyn Checkpoint,
     file: &Path,
 ) -> Result<SnapshotInfo, Error> {
-    let written = write_items(checkpoint, file);
+    use std::os::unix::fs::OpenOptionsExt as _;
+    let mut options = fs::OpenOptions::new();
+    options.write(true).create(true).truncate(true).mode(0o600);
+    let opened = options.open(file).map_err(Error::io("create", file))?;
+    let mut output = BufWriter::with_capacity(BLOCK_BYTES, Paced::new(opened));
+    let written = write_into(checkpoint, &mut output, file);
     if written.is_err() {
         // What is left of it would only take room.
         drop(fs::remove_file(file));
@@ -133,7 +138,12 @@ pub(super) fn write_passing(
     written
 }
 
-fn write_items(checkpoint: &dyn Checkpoint, file: &Path) -> Result<SnapshotInfo, Error> {
+/// `path` is what errors call `output`.
+pub(super) fn write_into(
+    checkpoint: &dyn Checkpoint,
+    output: &mut dyn Write,
+    path: &Path,
+) -> Result<SnapshotInfo, Error> {
     let point = checkpoint.point()?;
     let mark = point.get(RawKey::mark().as_slice())?.and_then(Mark::decode).unwrap_or_default();
     let Some(applied) = mark.applied else {
@@ -143,7 +153,7 @@ fn write_items(checkpoint: &dyn Checkpoint, file: &Path) -> Result<SnapshotInfo,
     };
     let stages = point.get(Stage::key(&0).as_slice())?.is_some();
     let version = if stages { VERSION } else { VERSION_WITHOUT_RESTORE };
-    let mut writer = Writer::create(file)?;
+    let mut writer = Writer { path, output, hash: Sha256::new(), bytes: 0 };
     writer.put(&header(version, &mark))?;
     let mut block = Vec::new();
     let mut items = 0;
@@ -237,23 +247,14 @@ fn known(key: &[u8]) -> Option<RawKey> {
     (rest.len() == length).then(|| RawKey::new(*prefix, rest))
 }
 
-struct Writer {
-    path: PathBuf,
-    output: BufWriter<Paced>,
+struct Writer<'w> {
+    path: &'w Path,
+    output: &'w mut dyn Write,
     hash: Sha256,
     bytes: u64,
 }
 
-impl Writer {
-    fn create(path: &Path) -> Result<Self, Error> {
-        use std::os::unix::fs::OpenOptionsExt as _;
-        let mut options = fs::OpenOptions::new();
-        options.write(true).create(true).truncate(true).mode(0o600);
-        let file = options.open(path).map_err(Error::io("create", path))?;
-        let output = BufWriter::with_capacity(BLOCK_BYTES, Paced::new(file));
-        Ok(Self { path: path.to_owned(), output, hash: Sha256::new(), bytes: 0 })
-    }
-
+impl Writer<'_> {
     fn block(&mut self, block: &mut Vec<u8>) -> Result<(), Error> {
         let mut header = Vec::with_capacity(8);
         header.put_u32_le(block.len() as u32);
@@ -267,13 +268,13 @@ impl Writer {
     fn put(&mut self, bytes: &[u8]) -> Result<(), Error> {
         self.hash.update(bytes);
         self.bytes += bytes.len() as u64;
-        self.output.write_all(bytes).map_err(Error::io("write", &self.path))
+        self.output.write_all(bytes).map_err(Error::io("write", self.path))
     }
 
     fn finish(mut self) -> Result<(u64, [u8; 32]), Error> {
         let sha256: [u8; 32] = self.hash.clone().finalize().into();
         self.put(&sha256)?;
-        self.output.flush().map_err(Error::io("write", &self.path))?;
+        self.output.flush().map_err(Error::io("write", self.path))?;
         Ok((self.bytes, sha256))
     }
 }

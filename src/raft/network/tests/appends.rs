@@ -120,9 +120,17 @@ impl Peers for ById {
 
 /// Node 7, once both have its log.
 async fn leader_of(followers: &[(u64, watch::Sender<Follower>); 2]) -> (Arc<RaftLog>, Leadership) {
+    leader_with(followers.clone().map(|(id, state)| (id, follower(state))), Options::default())
+        .await
+}
+
+async fn leader_with(
+    followers: [(u64, Script); 2],
+    options: Options,
+) -> (Arc<RaftLog>, Leadership) {
     let mut peers = BTreeMap::new();
-    for (id, state) in followers {
-        peers.insert(*id, scripted(follower(state.clone())).await.peers);
+    for (id, script) in followers {
+        peers.insert(id, scripted(script).await.peers);
     }
     let parts = Parts {
         id: 7,
@@ -130,7 +138,7 @@ async fn leader_of(followers: &[(u64, watch::Sender<Follower>); 2]) -> (Arc<Raft
         state: Arc::new(MemoryStateStore::default()),
         observer: Arc::new(NoObserver),
         peers: Arc::new(ById(peers)),
-        options: Options { timing: Timing::new(Profile::Wan, 1), ..Options::default() },
+        options: Options { timing: Timing::new(Profile::Wan, 1), ..options },
     };
     let node = RaftLog::start(parts).await.unwrap();
     node.set_candidate(true);
@@ -147,6 +155,26 @@ async fn leader_of(followers: &[(u64, watch::Sender<Follower>); 2]) -> (Arc<Raft
     };
     node.raft.wait(Some(STALL)).metrics(both_follow, "both have the log").await.unwrap();
     (node, leadership)
+}
+
+#[tokio::test]
+async fn a_follower_that_stays_slower_than_the_writes_does_not_keep_the_log_from_going() {
+    let written = watch::Sender::new(0);
+    let seen = written.subscribe();
+    let slow: Script = Arc::new(move |message| {
+        let last = message.entries.last().and_then(|entry| entry.id).map_or(0, |id| id.index);
+        let mut seen = seen.clone();
+        async move { drop(seen.wait_for(|written| last <= 1 + written / 8).await) }.boxed()
+    });
+    let options = Options { log_bytes_kept: 8 << 20, ..Options::default() };
+    let (node, leadership) =
+        leader_with([(8, Arc::new(|_| async {}.boxed())), (9, slow)], options).await;
+    while node.progress().purged < Some(30) {
+        assert!(*written.borrow() < 200, "{:?}", node.progress());
+        node.propose(put(leadership, 1, &vec![0; 1 << 20])).await.unwrap();
+        written.send_modify(|written| *written += 1);
+    }
+    node.shutdown().await;
 }
 
 /// As a leader finds it that was paused: answers of before wait for it, beside a new read.
