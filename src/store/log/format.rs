@@ -153,6 +153,12 @@ impl BatchBuilder {
         &self.buffer
     }
 
+    /// After [`Self::finish`]: the same, and zeros that are no part of it, so many `bytes` in all.
+    pub(super) fn padded(&mut self, bytes: usize) -> &[u8] {
+        self.buffer.resize(bytes.max(self.buffer.len()), 0);
+        &self.buffer
+    }
+
     pub(super) fn clear(&mut self) {
         self.buffer.truncate(BATCH_HEADER_BYTES);
         // One huge entry must not hold its memory for ever.

@@ -59,6 +59,21 @@ fn segments(model: &Model) -> Vec<String> {
 }
 
 #[test]
+fn a_batch_is_written_up_to_the_end_of_its_page_and_the_next_follows_it_directly() {
+    let model = Model::default();
+    let log = open(&model).unwrap();
+    let file = model.open(&folder().join(&segments(&model)[0])).unwrap();
+    // As a segment that is used again has it.
+    file.pwrite(&[0xee; 6000], 5000).unwrap();
+    (1..=3).for_each(|index| append(&log, vec![entry(index, 100)]));
+    let mut around = [1; 4];
+    file.pread(&mut around, 8190).unwrap();
+    assert_eq!(around, [0, 0, 0xee, 0xee]);
+    let found = open(&model.after_power_cut(Loss::Everything)).unwrap();
+    assert_eq!(indexes(&found.read(1..9, usize::MAX).unwrap()), [1, 2, 3]);
+}
+
+#[test]
 fn entries_can_be_read_before_they_are_written_and_after_reopening() {
     let model = Model::default();
     let log = open(&model).unwrap();

@@ -248,11 +248,16 @@ impl Writer {
 
     fn write_batch(&mut self) -> Result<(), Error> {
         let path = self.files.path(self.end.segment);
-        let bytes = self.batch.finish(self.end.segment, self.number, self.end);
-        let offset = u64::from(self.end.offset);
-        self.file.pwrite(bytes, offset).map_err(Error::io("write", &path))?;
+        let bytes = self.batch.finish(self.end.segment, self.number, self.end).len();
+        // Of a page that it does not cache, the system reads what a write leaves out, and that before each sync:
+        // a segment was last touched long ago. The next batch goes over these zeros.
+        let offset = self.end.offset as usize;
+        let page_end =
+            (offset + bytes).next_multiple_of(PAGE_BYTES).min(self.segment_bytes as usize);
+        let padded = self.batch.padded(page_end.saturating_sub(offset));
+        self.file.pwrite(padded, offset as u64).map_err(Error::io("write", &path))?;
         self.file.fdatasync().map_err(Error::io("sync", &path))?;
-        self.end.offset += bytes.len() as u32;
+        self.end.offset += bytes as u32;
         self.files.note_used(self.end.offset);
         self.number += 1;
         self.marked = false;
@@ -328,3 +333,6 @@ fn missing(segment: u64) -> Error {
 
 /// A batch is written once it has so much: syncing more at once only delays the first of it.
 const BATCH_BYTES_MAX: usize = 4 << 20;
+
+/// What common file systems cache and write as one.
+const PAGE_BYTES: usize = 4096;
