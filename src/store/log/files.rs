@@ -255,9 +255,10 @@ impl Files {
     }
 
     /// How much of the next spare is to be filled by now. All at once, the zeros would take the disk from the
-    /// log for a second; so they go twice as fast as it does. Half a segment is left then, which the largest entry takes.
+    /// log for a second; so they go just a little faster than it does. An eighth of a segment is left then, which the
+    /// largest entry takes by default. A larger one may wait for about as many zeros as it has bytes.
     fn due_bytes(&self) -> u32 {
-        let steps = self.used_bytes.load(Ordering::Relaxed) / (FILL_STEP_BYTES / 2) + 1;
+        let steps = self.used_bytes.load(Ordering::Relaxed) / (FILL_STEP_BYTES / 8 * 7) + 1;
         steps.saturating_mul(FILL_STEP_BYTES).min(self.segment_bytes)
     }
 

@@ -81,14 +81,23 @@ fn a_writer_that_has_overtaken_the_zeros_fills_the_rest_itself() {
 }
 
 #[test]
-fn an_entry_of_half_a_segment_finds_the_next_one_ready() {
-    for small in 1..30 {
+fn the_zeros_are_little_ahead_of_the_log() {
+    let model = Model::default();
+    let log = open(&model);
+    (1..=16).for_each(|index| write(&log, index));
+    let calls = calls_in(&model, || tend_if_called(&log));
+    assert_eq!(count(&calls, Call::Pwrite), (STEPS / 2 + 1) * WRITES_OF_STEP);
+}
+
+#[test]
+fn an_entry_of_an_eighth_of_a_segment_finds_the_next_one_ready() {
+    for small in 1..33 {
         let model = Model::default();
         let log = open(&model);
         (1..=small).for_each(|index| write(&log, index));
         tend_if_called(&log);
-        let half = vec![entry(small + 1, STEPS * STEP / 2)];
-        assert!(count(&calls_in(&model, || append(&log, half)), Call::Pwrite) <= 2, "{small}");
+        let large = vec![entry(small + 1, STEPS * STEP / 8)];
+        assert!(count(&calls_in(&model, || append(&log, large)), Call::Pwrite) <= 2, "{small}");
     }
 }
 
@@ -101,7 +110,7 @@ fn a_half_filled_spare_keeps_its_room_through_a_restart_and_is_filled_anew() {
     let model = model.after_kill();
     model.fail(Call::Allocate, "", ErrorKind::StorageFull);
     let log = open(&model);
-    assert_eq!(count(&calls_in(&model, || tend_if_called(&log)), Call::Pwrite), 5 * WRITES_OF_STEP);
+    assert_eq!(count(&calls_in(&model, || tend_if_called(&log)), Call::Pwrite), 3 * WRITES_OF_STEP);
     (10..=40).for_each(|index| write(&log, index));
     assert_eq!(segments(&model).len(), 2);
 }
