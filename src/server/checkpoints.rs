@@ -40,7 +40,7 @@ pub(super) fn watch_load(
             tokio::time::sleep(LOOK).await;
             let Some(state) = store.upgrade().map(|store| store.state().clone()) else { return };
             let has_room = raft.upgrade().is_some_and(|raft| raft.disk_room() > 0);
-            let due = load.look(state.overlay_bytes(), has_room);
+            let due = load.look(state.applied_bytes(), has_room);
             if due.checkpoint {
                 // One that fails tells that itself.
                 drop(tokio::task::spawn_blocking(move || state.checkpoint_unhurried()).await);
@@ -62,24 +62,24 @@ struct Due {
 #[derive(Default)]
 struct Load {
     /// At the last look.
-    overlay_bytes: usize,
+    applied_bytes: usize,
     /// In a row.
     light_looks: u64,
 }
 
 impl Load {
-    fn look(&mut self, overlay_bytes: usize, has_room: bool) -> Due {
-        let before = std::mem::replace(&mut self.overlay_bytes, overlay_bytes);
+    fn look(&mut self, applied_bytes: usize, has_room: bool) -> Due {
+        let before = std::mem::replace(&mut self.applied_bytes, applied_bytes);
         // Where it is less than before, all of it has come since a checkpoint began.
-        let written = overlay_bytes.checked_sub(before).unwrap_or(overlay_bytes);
+        let written = applied_bytes.checked_sub(before).unwrap_or(applied_bytes);
         self.light_looks = if written > LIGHT_BYTES_MAX { 0 } else { self.light_looks + 1 };
         if self.light_looks < LIGHT_LOOKS_MIN {
             return Due::default();
         }
         // A full disk ends writes too, and a checkpoint that fails ends the node.
-        let checkpoint = overlay_bytes >= CHECKPOINT_BYTES_MIN && has_room;
+        let checkpoint = applied_bytes >= CHECKPOINT_BYTES_MIN && has_room;
         if checkpoint {
-            self.overlay_bytes = 0;
+            self.applied_bytes = 0;
         }
         Due { checkpoint, memory: self.light_looks.is_multiple_of(MEMORY_EVERY_LOOKS) }
     }

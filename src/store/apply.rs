@@ -81,8 +81,7 @@ pub fn apply(
             count(view, &mut effects, write.key.directory(), revision, write.value.is_some())?;
         }
         if existed || write.value.is_some() {
-            let record =
-                write.value.as_ref().map(|value| Record { revision, value: kept(batch, value) });
+            let record = write.value.as_ref().map(|value| Record { revision, value: kept(value) });
             effects.records.insert(write.key, record);
         }
     }
@@ -103,12 +102,8 @@ pub fn apply(
     Ok((Applied::Committed, effects))
 }
 
-/// A value is a slice of its entry, all of which stays in memory with it though only the value is counted
-/// against the bound: so it is copied out of one with many conditions.
-fn kept(batch: &SealedBatch, value: &Ciphertext) -> Ciphertext {
-    if batch.reads.len() + batch.directories.len() + batch.occupied.len() <= CONDITIONS_KEPT_MAX {
-        return value.clone();
-    }
+/// A value is a slice of its entry, all of which would stay in memory with it: for a secret of 1 KiB, twice as much.
+fn kept(value: &Ciphertext) -> Ciphertext {
     Ciphertext::from_sealed(Bytes::copy_from_slice(value.as_bytes()))
 }
 
@@ -225,9 +220,6 @@ fn count(
 
 /// For each write: to search more costs more than a look-up, and for a large batch by the square.
 const READS_SEARCHED_MAX: usize = 64;
-
-/// More than usual requests have; some 1.5 KiB.
-const CONDITIONS_KEPT_MAX: usize = 32;
 
 #[cfg(test)]
 mod tests;

@@ -3,14 +3,14 @@ use super::*;
 /// The looks, from 1, at which a checkpoint is due and those at which memory is, of a node to which
 /// so many KiB are written before each of so many looks.
 fn looks(phases: &[(usize, usize)], has_room: bool) -> (Vec<usize>, Vec<usize>) {
-    let (mut load, mut overlay_bytes) = (Load::default(), 0);
+    let (mut load, mut applied_bytes) = (Load::default(), 0);
     let (mut checkpoints, mut memory) = (Vec::new(), Vec::new());
     let written = phases.iter().flat_map(|(each, looks)| std::iter::repeat_n(each << 10, *looks));
     for (look, written) in (1..).zip(written) {
-        overlay_bytes = (overlay_bytes + written) % StateOptions::default().checkpoint_bytes;
-        let due = load.look(overlay_bytes, has_room);
+        applied_bytes = (applied_bytes + written) % StateOptions::default().checkpoint_bytes;
+        let due = load.look(applied_bytes, has_room);
         if due.checkpoint {
-            overlay_bytes = 0;
+            applied_bytes = 0;
             checkpoints.push(look);
         }
         memory.extend(due.memory.then_some(look));

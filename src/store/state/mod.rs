@@ -49,7 +49,7 @@ pub struct Options {
     pub kind: Kind,
     /// What memory may hold that is in no checkpoint: at the bound `apply` waits for the disk.
     pub overlay_bytes_max: usize,
-    /// A checkpoint begins at so many.
+    /// A checkpoint begins at so many, or once four times as many were applied and mostly replaced.
     pub checkpoint_bytes: usize,
     /// Of LMDB's map: address space, not memory. More than the state will take on disk.
     pub map_bytes: u64,
@@ -187,6 +187,11 @@ impl State {
     /// About what memory holds that is in no checkpoint yet.
     pub fn overlay_bytes(&self) -> usize {
         self.0.shared.read().bytes()
+    }
+
+    /// As [`Self::overlay_bytes`], with what later entries have replaced.
+    pub fn applied_bytes(&self) -> usize {
+        self.0.shared.read().applied_bytes()
     }
 
     pub fn pressure(&self) -> Pressure {

@@ -6,7 +6,10 @@ use std::sync::Arc;
 use bytes::Bytes;
 
 use super::checkpoint::Checkpoint;
-use super::table::{Changes, Directories, Mark, RawKey, Records, Stage, System, Table, bytes_of};
+use super::table::{
+    BYTES_EACH, Changes, Directories, Mark, RawKey, Records, Stage, System, Table, bytes_of,
+    value_bytes,
+};
 use crate::record::{Record, SealedBatch, StoredKey};
 use crate::store::requests::{FIRST_PREFIX, LAST_PREFIX, Lapsed, Requests};
 use crate::store::{Effects, EntryId, Error};
@@ -20,7 +23,10 @@ pub(super) struct Layer {
     pub(super) staged: Changes<Stage>,
     /// Of what is remembered of requests; filled when the layer is frozen.
     requests: BTreeMap<RawKey, Option<Vec<u8>>>,
-    pub(super) bytes: usize,
+    /// Of all changes that went into it: what a start would have to apply again.
+    pub(super) applied_bytes: usize,
+    /// Of those, what later ones have replaced: neither memory nor the checkpoint has it.
+    replaced_bytes: usize,
 }
 
 /// A layer that changes no more, and where the state was when it stopped.
@@ -53,18 +59,25 @@ impl Overlay {
     }
 
     pub(super) fn bytes(&self) -> usize {
-        self.active.bytes + self.frozen.as_ref().map_or(0, |frozen| frozen.layer.bytes)
+        self.layers().map(Layer::bytes).sum()
     }
 
-    pub(super) fn active_bytes(&self) -> usize {
-        self.active.bytes
+    pub(super) fn applied_bytes(&self) -> usize {
+        self.layers().map(|layer| layer.applied_bytes).sum()
+    }
+
+    pub(super) fn active(&self) -> &Layer {
+        &self.active
+    }
+
+    /// The newer first.
+    fn layers(&self) -> impl DoubleEndedIterator<Item = &Layer> {
+        std::iter::once(&self.active).chain(self.frozen.as_ref().map(|frozen| &*frozen.layer))
     }
 
     /// `None` where the checkpoint has to be asked.
     pub(super) fn look_up<T: Table>(&self, key: &T::Key) -> Option<Option<T::Value>> {
-        let frozen = self.frozen.as_ref().map(|frozen| &*frozen.layer);
-        let mut layers = std::iter::once(&self.active).chain(frozen);
-        layers.find_map(|layer| T::changes(layer).get(key)).cloned()
+        self.layers().find_map(|layer| T::changes(layer).get(key)).cloned()
     }
 
     /// What has changed in a range since the checkpoint, as it is now: as far as it takes to find
@@ -87,8 +100,7 @@ impl Overlay {
     /// All changes, the newer over the older, as a checkpoint holds them.
     pub(super) fn changes(&self) -> BTreeMap<Bytes, Option<Bytes>> {
         let mut found = BTreeMap::new();
-        let frozen = self.frozen.as_ref().map(|frozen| &*frozen.layer);
-        for layer in frozen.into_iter().chain([&self.active]) {
+        for layer in self.layers().rev() {
             found.extend(layer.encoded().map(|(key, value)| {
                 (Bytes::copy_from_slice(key.as_slice()), value.map(Bytes::from))
             }));
@@ -105,9 +117,18 @@ impl Overlay {
     }
 
     pub(super) fn merge(&mut self, id: EntryId, effects: Effects) {
-        self.active.bytes += bytes_of(&effects);
-        self.active.records.extend(effects.records);
-        self.active.directories.extend(effects.directories);
+        self.active.applied_bytes += bytes_of(&effects);
+        for (key, record) in effects.records {
+            if let Some(replaced) = self.active.records.insert(key, record) {
+                self.active.replaced_bytes += BYTES_EACH + replaced.as_ref().map_or(0, value_bytes);
+            }
+        }
+        for (key, directory) in effects.directories {
+            if self.active.directories.insert(key, directory).is_some() {
+                self.active.replaced_bytes += BYTES_EACH;
+            }
+        }
+        // These are slices of their entries, and may share memory with what stays: none is taken off.
         self.active.system.extend(effects.system);
         self.active.staged.extend(effects.staged);
         self.mark.time = effects.time;
@@ -173,6 +194,18 @@ impl ChangedRecords {
 }
 
 impl Layer {
+    /// About what it takes of memory.
+    pub(super) fn bytes(&self) -> usize {
+        self.applied_bytes - self.replaced_bytes
+    }
+
+    /// What a change counts for beside its value, so that all add up to about [`Self::applied_bytes`]. By their
+    /// size alone deletions would pass in a burst, though they dirty as many pages as what they delete did.
+    pub(super) fn bytes_each(&self) -> usize {
+        let changes = self.records.len() + self.directories.len() + self.requests.len();
+        BYTES_EACH + self.replaced_bytes / changes.max(1)
+    }
+
     /// As a checkpoint holds them.
     pub(super) fn encoded(&self) -> impl Iterator<Item = super::checkpoint::Change> {
         let requests = self.requests.iter().map(|(key, value)| (*key, value.clone()));

@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use tokio::time::Instant;
 
-/// How far one checkpoint has come. Bytes are counted as the overlay counts them.
+/// How far one checkpoint has come. Bytes are counted as the overlay counts what is applied.
 pub(super) struct Spread {
     begun: Instant,
     step_begun: Instant,
@@ -57,7 +57,7 @@ const STEP_BYTES: usize = 64 << 10;
 /// As entries are applied. Memory holds these beside the checkpoint's own, until it ends.
 const TIMES_AS_FAST: f64 = 3.0;
 
-/// A checkpoint of the usual size has two seconds.
+/// Two to eight seconds for a checkpoint that is due.
 const BYTES_PER_SECOND_MIN: f64 = (16 << 20) as f64;
 
 /// After a large value. The load is looked at again then.

@@ -257,10 +257,9 @@ pub(in crate::store) fn listed_range(
     (first, Bound::Included(last))
 }
 
-/// About what the effects keep in memory. What they replace is not taken off: it may share its
-/// memory with what stays, since values are slices of their log entry.
+/// About what the effects take of memory, where they replace nothing.
 pub(super) fn bytes_of(effects: &Effects) -> usize {
-    let records = effects.records.values().flatten().map(|record| record.value.as_bytes().len());
+    let records = effects.records.values().flatten().map(value_bytes);
     let system = effects.system.values().flatten().map(|(_, value)| value.len());
     let pieces = effects.staged.values().flatten().map(|part| match part {
         StagedPart::Piece(piece) => piece.len(),
@@ -271,6 +270,10 @@ pub(super) fn bytes_of(effects: &Effects) -> usize {
         + effects.system.len()
         + effects.staged.len();
     records.chain(system).chain(pieces).sum::<usize>() + (things + 1) * BYTES_EACH
+}
+
+pub(super) fn value_bytes(record: &Record) -> usize {
+    record.value.as_bytes().len()
 }
 
 fn with_revision(revision: Revision, value: &[u8]) -> Vec<u8> {

@@ -1,4 +1,5 @@
 mod agreement;
+mod replaced;
 mod restore;
 mod snapshots;
 
@@ -93,11 +94,10 @@ fn id(index: u64) -> EntryId {
 }
 
 #[test]
-fn an_entry_of_many_conditions_does_not_stay_in_memory_for_its_values() {
+fn an_entry_does_not_stay_in_memory_for_its_values() {
     let folder = tempfile::tempdir().unwrap();
     let state = open(folder.path(), Kind::Lmdb);
-    let mut batch = batch(vec![(key(1, 1), Some(b"one"))]);
-    batch.reads = (0..100).map(|name| (key(2, name), Revision::ABSENT)).collect();
+    let batch = batch(vec![(key(1, 1), Some(b"one"))]);
     assert_eq!(state.apply(1, LEADERSHIP, &batch).unwrap(), Applied::Committed);
     assert!(batch.writes[0].value.as_ref().unwrap().as_bytes().is_unique());
     assert_eq!(state.get(&key(1, 1)).unwrap().unwrap().value.as_bytes().as_ref(), b"one");

@@ -10,7 +10,7 @@ use tokio::time::Instant;
 use super::Shared;
 use super::overlay::Layer;
 use super::spread::Spread;
-use super::table::{BYTES_EACH, RawKey};
+use super::table::RawKey;
 use crate::store::{EntryId, Error};
 use crate::threads::Background;
 
@@ -146,16 +146,19 @@ impl Shared {
         let checkpoint = self.read().checkpoint.clone();
         let mark = (RawKey::mark(), Some(frozen.mark.encode()));
         let (mut work, mut spread) = (Background::begin(), Spread::begin(Instant::now()));
+        let bytes_each = frozen.layer.bytes_each();
         checkpoint.commit(&mut frozen.layer.encoded().chain([mark]).inspect(|(_, value)| {
             work.give_way(|| self.is_due());
-            if spread.count(BYTES_EACH + value.as_ref().map_or(0, Vec::len)) {
+            if spread.count(bytes_each + value.as_ref().map_or(0, Vec::len)) {
                 let pause = self.pause(&mut spread);
                 let is_unhurried = |control: &mut Control| control.hurrying == 0;
                 drop(self.changed.wait_timeout_while(self.control(), pause, is_unhurried));
             }
         }))?;
         self.write().thaw();
-        if let Some(durable) = self.place.committed(&*checkpoint, applied, frozen.layer.bytes)? {
+        if let Some(durable) =
+            self.place.committed(&*checkpoint, applied, frozen.layer.applied_bytes)?
+        {
             (self.on_durable)(durable);
         }
         Ok(Some(frozen.layer))
@@ -169,7 +172,7 @@ impl Shared {
             spread.skip_pause(Instant::now());
             return Duration::ZERO;
         }
-        spread.end_step(Instant::now(), self.read().active_bytes())
+        spread.end_step(Instant::now(), self.read().active().applied_bytes)
     }
 
     /// It is wiped, which takes long too. Where a reader has it yet, that one frees it.
@@ -181,7 +184,9 @@ impl Shared {
 
     /// Whether the next checkpoint is to begin.
     pub(super) fn is_due(&self) -> bool {
-        self.read().active_bytes() >= self.options.checkpoint_bytes
+        let (overlay, bound) = (self.read(), self.options.checkpoint_bytes);
+        overlay.active().bytes() >= bound
+            || overlay.active().applied_bytes / REPLAYED_TIMES_MAX >= bound
     }
 
     fn fail(&self, error: &Error) {
@@ -191,3 +196,6 @@ impl Shared {
         self.changed.notify_all();
     }
 }
+
+/// However little of it memory holds, a checkpoint begins once so many times its bound were applied.
+const REPLAYED_TIMES_MAX: usize = 4;
