@@ -14,12 +14,17 @@ impl Callers {
         self.0.get_or_init(Handle::current);
     }
 
-    /// Returns once the requests that are ready have run, so that what costs the same for one as for many
+    /// Returns once the requests that are ready have run, so many `turns` in a row, so that what costs the same for one as for many
     /// is for them, too. `before`: for how many it was last; who comes alone does not wait.
-    pub(super) async fn let_run(&self, before: usize) {
+    pub(super) async fn let_run(&self, before: usize, turns: usize) {
         if let Some(callers) = self.0.get().filter(|_| before >= BUSY) {
-            // What yields goes on after tokio has looked at the sockets.
-            drop(tokio::time::timeout(WAIT_MAX, callers.spawn(tokio::task::yield_now())).await);
+            let all = async {
+                for _ in 0..turns {
+                    // What yields goes on after tokio has looked at the sockets.
+                    drop(callers.spawn(tokio::task::yield_now()).await);
+                }
+            };
+            drop(tokio::time::timeout(WAIT_MAX, all).await);
         }
     }
 }

@@ -102,7 +102,7 @@ impl Group {
     async fn run(&mut self) {
         loop {
             let before = self.proposals.lock().before;
-            self.proposals.callers.let_run(before).await;
+            self.proposals.callers.let_run(before, TURNS).await;
             let waiting = {
                 let mut gathered = self.proposals.lock();
                 if gathered.waiting.is_empty() {
@@ -148,3 +148,7 @@ async fn answer(mut written: impl Stream<Item = Told> + Unpin, senders: Vec<Send
 
 /// Longer than disks and a network nearby take.
 const GROUP_TIME_MAX: Duration = Duration::from_millis(10);
+
+/// Of the requests' threads before a group goes: for the last one's answers to be sent, for their clients' next
+/// requests to be read, and for those to run. A turn without work takes microseconds.
+const TURNS: usize = 3;

@@ -175,7 +175,7 @@ impl Rounds {
     /// `before`: how many the last round was for.
     async fn next(&mut self, before: usize) -> Option<Vec<oneshot::Sender<Confirmed>>> {
         if before >= MANY {
-            self.asker.callers.let_run(before).await;
+            self.asker.callers.let_run(before, 1).await;
         }
         let mut asked = self.asker.lock();
         self.ended = asked.waiting.is_empty();
