@@ -76,8 +76,15 @@ impl Goal {
             }
         };
         let is_met = if matches!(self, Self::Rate(..)) { reached >= goal } else { reached <= goal };
-        let verdict = if is_met && own.failed + forwarded.failed == 0 { "met" } else { "missed" };
-        Some(format!("{what} | {goal} | {reached:.2} | {verdict}"))
+        // Only what succeeds counts towards a rate: a peer that fails would seem slow.
+        let peer_failed =
+            matches!(self, Self::Rate(peer, _) | Self::P99(peer, _) if of(peer)?.failed > 0);
+        let verdict = match is_met && own.failed + forwarded.failed == 0 {
+            true if peer_failed => "void: the peer failed requests",
+            true => "met",
+            false => "missed",
+        };
+        Some(format!("{what} | {goal} | {reached:.3} | {verdict}"))
     }
 }
 
