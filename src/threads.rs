@@ -7,8 +7,10 @@
 //! **Invariant:** a thread inherits the binding of who starts it. So all are started here, and shed it.
 
 mod background;
+mod brief;
 
 pub use background::Background;
+pub use brief::{Brief, Piece};
 
 use std::cell::Cell;
 use std::io;

@@ -18,6 +18,7 @@ use super::types::{
 };
 use crate::record::{Applied, RestoreId, RestoreStep, SealedBatch, ViewError};
 use crate::telemetry::Summary;
+use crate::threads::Brief;
 
 pub(super) type Snapshot = openraft::alias::SnapshotOf<TypeConfig, SnapshotData>;
 
@@ -35,6 +36,7 @@ pub(super) struct StateMachine {
     sizes: Arc<Sizes>,
     /// Of entries that are applied, for those who wait for them.
     answers: Vec<(ApplyResponder<TypeConfig>, Outcome)>,
+    brief: Brief,
 }
 
 impl StateMachine {
@@ -54,6 +56,7 @@ impl StateMachine {
             applied: Arc::new(watch::Sender::new(applied)),
             sizes: Arc::default(),
             answers: Vec::new(),
+            brief: Brief::default(),
         })
     }
 
@@ -146,7 +149,7 @@ impl RaftStateMachine<TypeConfig> for StateMachine {
     {
         // Whoever is answered runs at once, and each wake-up costs as much as an entry: so some together.
         let (mut since, mut applied) = (0, Ok(()));
-        let mut turn = Instant::now();
+        let (mut turn, mut piece) = (Instant::now(), Brief::begin());
         while let Some(next) = entries.next().await {
             let (entry, responder) = match next {
                 Ok(next) => next,
@@ -155,6 +158,10 @@ impl RaftStateMachine<TypeConfig> for StateMachine {
                     break;
                 }
             };
+            // No write waits for a follower to apply: it waits for threads that this one has just woken.
+            if responder.is_none() {
+                self.brief.give_way(&mut piece);
+            }
             match self.apply_aside_if_long(entry) {
                 Ok(outcome) => self.answers.extend(responder.map(|responder| (responder, outcome))),
                 Err(error) => {
