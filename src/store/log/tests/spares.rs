@@ -120,11 +120,12 @@ fn a_power_cut_while_a_spare_is_filled_loses_nothing() {
     let filled = || {
         let model = Model::default();
         let log = open(&model);
-        (1..=20).for_each(|index| write(&log, index));
+        (1..=30).for_each(|index| write(&log, index));
         (model, log)
     };
     let (model, log) = filled();
     let calls = calls_in(&model, || tend_if_called(&log)).len();
+    assert_eq!(spares(&model), 1);
     // Most are alike, but for the first and the last.
     for cut in (0..=calls).filter(|cut| *cut < 3 || cut % 20 == 0 || cut + 4 > calls) {
         let (model, log) = filled();
@@ -132,7 +133,7 @@ fn a_power_cut_while_a_spare_is_filled_loses_nothing() {
         log.0.core.tend();
         for loss in [Loss::Nothing, Loss::Everything, Loss::Some(cut as u64)] {
             let log = open(&model.after_power_cut(loss));
-            (21..=40).for_each(|index| write(&log, index));
+            (31..=40).for_each(|index| write(&log, index));
             assert_eq!(log.read(1..41, usize::MAX).unwrap().len(), 40, "{cut} {loss:?}");
         }
     }
