@@ -49,7 +49,7 @@ pub struct Options {
     pub kind: Kind,
     /// What memory may hold that is in no checkpoint: at the bound `apply` waits for the disk.
     pub overlay_bytes_max: usize,
-    /// A checkpoint begins at so many, or once four times as many were applied and mostly replaced.
+    /// A checkpoint begins at so many.
     pub checkpoint_bytes: usize,
     /// Of LMDB's map: address space, not memory. More than the state will take on disk.
     pub map_bytes: u64,
@@ -184,7 +184,7 @@ impl State {
         self.0.shared.read().mark.membership.clone()
     }
 
-    /// About what memory holds that is in no checkpoint yet.
+    /// About what memory holds that is in no checkpoint yet; at least a quarter of [`Self::applied_bytes`].
     pub fn overlay_bytes(&self) -> usize {
         self.0.shared.read().bytes()
     }

@@ -194,9 +194,10 @@ impl ChangedRecords {
 }
 
 impl Layer {
-    /// About what it takes of memory.
+    /// About what it takes of memory, but no less than a part of what was applied: so the same bounds hold the log
+    /// and the next start short, also where checkpoints hang.
     pub(super) fn bytes(&self) -> usize {
-        self.applied_bytes - self.replaced_bytes
+        (self.applied_bytes - self.replaced_bytes).max(self.applied_bytes / APPLIED_TIMES_MAX)
     }
 
     /// What a change counts for beside its value, so that all add up to about [`Self::applied_bytes`]. By their
@@ -238,3 +239,6 @@ pub(super) fn decode<T: Table>(bytes: Option<Bytes>) -> Result<Option<T::Value>,
     let damaged = || Error::Database(format!("a value of table {} is damaged", T::PREFIX));
     T::decode(bytes).map(Some).ok_or_else(damaged)
 }
+
+/// Times what a layer counts for, that may have been applied to it.
+const APPLIED_TIMES_MAX: usize = 4;

@@ -184,9 +184,7 @@ impl Shared {
 
     /// Whether the next checkpoint is to begin.
     pub(super) fn is_due(&self) -> bool {
-        let (overlay, bound) = (self.read(), self.options.checkpoint_bytes);
-        overlay.active().bytes() >= bound
-            || overlay.active().applied_bytes / REPLAYED_TIMES_MAX >= bound
+        self.read().active().bytes() >= self.options.checkpoint_bytes
     }
 
     fn fail(&self, error: &Error) {
@@ -196,6 +194,3 @@ impl Shared {
         self.changed.notify_all();
     }
 }
-
-/// However little of it memory holds, a checkpoint begins once so many times its bound were applied.
-const REPLAYED_TIMES_MAX: usize = 4;

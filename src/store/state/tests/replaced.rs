@@ -14,12 +14,12 @@ fn with_state(test: impl FnOnce(&State)) {
 }
 
 #[test]
-fn what_is_replaced_or_deleted_takes_no_memory() {
+fn what_is_replaced_or_deleted_is_taken_off_down_to_a_quarter_of_all() {
     with_state(|state| {
-        (1..=5).for_each(|index| put(state, index, key(1, 1), &[0; 10_000]));
-        assert_eq!([state.overlay_bytes() / 1000, state.applied_bytes() / 1000], [10, 51]);
-        state.apply(6, LEADERSHIP, &batch(vec![(key(1, 1), None)])).unwrap();
-        assert_eq!([state.overlay_bytes() / 1000, state.applied_bytes() / 1000], [1, 51]);
+        (1..=3).for_each(|index| put(state, index, key(1, 1), &[0; 10_000]));
+        assert_eq!([state.overlay_bytes() / 1000, state.applied_bytes() / 1000], [10, 30]);
+        state.apply(4, LEADERSHIP, &batch(vec![(key(1, 1), None)])).unwrap();
+        assert_eq!([state.overlay_bytes() / 1000, state.applied_bytes() / 1000], [7, 31]);
     });
 }
 
