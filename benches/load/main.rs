@@ -45,6 +45,7 @@ mod nodes;
 mod offer;
 mod options;
 mod peers;
+mod probe;
 #[path = "../../tests/it/database/servers.rs"]
 #[allow(dead_code, unreachable_pub, reason = "tests use the rest")]
 mod servers;

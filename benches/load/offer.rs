@@ -5,6 +5,7 @@ use std::time::Duration;
 use tokio::time::{Instant, sleep, sleep_until};
 
 use crate::options::{Load, Options};
+use crate::probe::Probes;
 use crate::target::{Asker, Target};
 
 /// The same load for each target in turn, so that what else the machine does hits all.
@@ -28,6 +29,7 @@ pub(crate) async fn each_in_turn(turns: &[(&Target, &Load)], options: &Options) 
                 () = watch_memory(target, &mut result.kibibytes_max) => {}
             }
             result.ticks += ticks_once_quiet(target).await - before;
+            result.probes.take();
         }
     }
     for result in &mut results {
@@ -107,6 +109,8 @@ pub(crate) struct Measured {
     ticks: u64,
     /// The most RssAnon that a node was seen to have.
     pub(crate) kibibytes_max: Option<u64>,
+    /// After each round.
+    pub(crate) probes: Probes,
 }
 
 impl Measured {
