@@ -101,10 +101,10 @@ async fn fill(
     one: fn(usize) -> (String, Value),
 ) -> Duration {
     let begin = std::time::Instant::now();
-    cluster.fill(from, to, one).await;
+    let failed = cluster.fill(from, to, one).await;
     let taken = begin.elapsed();
     let rate = (to - from) as f64 / taken.as_secs_f64();
-    println!("{}: {} more, {rate:.0} a second", cluster.name, to - from);
+    println!("{}: {} more, {rate:.0} a second; {failed} tries failed", cluster.name, to - from);
     taken
 }
 

@@ -2,6 +2,7 @@
 
 use std::path::Path;
 use std::sync::Arc;
+use std::time::Duration;
 
 use hyper::Method;
 use serde_json::{Value, json};
@@ -59,29 +60,50 @@ impl Cluster {
             if matches!(answer.0, 200 | 204) {
                 return answer.1;
             }
-            tokio::time::sleep(std::time::Duration::from_millis(10)).await;
+            tokio::time::sleep(Duration::from_millis(10)).await;
         }
         panic!("{}: {path}: {answer:?}", self.name);
     }
 
-    /// So many, by several clients at a time.
-    pub(crate) async fn fill(&self, from: usize, to: usize, one: fn(usize) -> (String, Value)) {
+    /// So many, by several clients at a time. Tells how many tries failed: to fill OpenBao takes an
+    /// hour, which one election must not undo. What failed may have taken effect too.
+    pub(crate) async fn fill(
+        &self,
+        from: usize,
+        to: usize,
+        one: fn(usize) -> (String, Value),
+    ) -> usize {
         let writers = 64.min(to - from);
         let mut tasks = Vec::new();
         for writer in 0..writers {
             let (address, token) = (self.nodes[0].address.clone(), self.token.clone());
             let mut sender = Sender::http1(&address).await.unwrap();
             tasks.push(tokio::spawn(async move {
+                let mut failed = 0;
                 for number in (from + writer..to).step_by(writers) {
                     let (path, body) = one(number);
-                    let request = address.request(Method::POST, &path, &token, bytes(&body));
-                    let (status, answer) = sender.send(request).await;
-                    assert!(matches!(status, 200 | 204), "{path}: {status} {answer:?}");
+                    for tries in 1.. {
+                        let request = address.request(Method::POST, &path, &token, bytes(&body));
+                        match sender.send(request).await {
+                            (200 | 204, _) => break,
+                            (0 | 307 | 500.., _) if tries < FILL_TRIES_MAX => failed += 1,
+                            (status, answer) => panic!("{path}: {status} {answer:?}"),
+                        }
+                        tokio::time::sleep(FILL_PAUSE).await;
+                        sender = Sender::http1(&address).await.unwrap();
+                    }
                 }
+                failed
             }));
         }
+        let mut failed = 0;
         for task in tasks {
-            task.await.unwrap();
+            failed += task.await.unwrap();
         }
+        failed
     }
 }
+
+/// Together longer than OpenBao is without a leader.
+const FILL_TRIES_MAX: usize = 120;
+const FILL_PAUSE: Duration = Duration::from_secs(1);
