@@ -1,7 +1,7 @@
 //! The same work for three of our nodes and for three of OpenBao, in turn: a table of requests a
 //! second, latency and cost.
 //!
-//! `cargo build --release && BAO_BINARY=/path/to/bao cargo bench --bench load -- [options]`
+//! `benches/run [options]`, which fetches OpenBao and runs `BAO_BINARY=/path/to/bao cargo bench --bench load -- [options]`.
 //!
 //! * `work=kv-write,kv-read`: what is asked for; all there is in `work.rs` if not given (`kv-read-any` then only with `growth`).
 //! * `clients=1,16,64,256`: that many at one time, each on a connection of its own.
