@@ -3,6 +3,10 @@
 //! `mimalloc` has a heap for each thread, which learns of what other threads have freed only as it
 //! allocates: after a load a node would keep all of it, until the next one.
 
+mod stack;
+
+pub use stack::wipe_stack;
+
 use std::cell::Cell;
 use std::sync::atomic::{AtomicU64, Ordering};
 
@@ -51,11 +55,12 @@ pub fn give_back(runtimes: &[Handle]) {
     }
 }
 
-/// Of this thread's heap. Takes milliseconds, once after each [`give_back`].
+/// Of this thread's heap and stack. Takes milliseconds, once after each [`give_back`].
 pub fn collect() {
     let asked = ASKED.load(Ordering::Relaxed);
     if DONE.replace(asked) != asked {
         mi_collect(true);
+        wipe_stack();
     }
 }
 

@@ -41,6 +41,8 @@ pub fn spawn<T: Send + 'static>(
 pub fn runtime() -> Builder {
     let mut builder = Builder::new_multi_thread();
     builder.enable_all().on_thread_start(unbind).on_thread_park(allocator::collect);
+    // The C library keeps the stack of a thread that has ended, for the next one.
+    builder.on_thread_stop(allocator::wipe_stack);
     builder
 }
 

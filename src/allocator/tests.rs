@@ -1,3 +1,7 @@
+use std::hint::black_box;
+use std::os::fd::AsRawFd as _;
+use std::os::unix::fs::FileExt as _;
+
 use super::*;
 
 /// Its crate has no name for it, and another version may count otherwise.
@@ -5,3 +9,36 @@ use super::*;
 fn the_option_that_is_set_is_the_delay_of_ten_milliseconds() {
     assert_eq!(mi_option_get(PURGE_DELAY), 10);
 }
+
+#[test]
+fn a_thread_that_collects_keeps_nothing_of_calls_that_have_returned() {
+    let file = tempfile::tempfile().unwrap();
+    let lowest = leave_on_the_stack();
+    let canaries = || {
+        // But for the top, where this looking has frames of its own.
+        let mut left = vec![0; LEFT_BYTES - (4 << 10)];
+        // Not by `/proc/self/mem`: other tests close that to all but root.
+        #[expect(unsafe_code, reason = "shows memory that belongs to no value")]
+        // SAFETY: the system reads it, not the program, and fails where it cannot.
+        let written = unsafe { libc::pwrite(file.as_raw_fd(), lowest, left.len(), 0) };
+        assert_eq!(usize::try_from(written), Ok(left.len()));
+        file.read_exact_at(&mut left, 0).unwrap();
+        left.as_chunks().0.iter().filter(|word| **word == [CANARY; 8]).count()
+    };
+    assert!(canaries() * 8 > LEFT_BYTES / 2);
+    ASKED.fetch_add(1, Ordering::Relaxed);
+    collect();
+    assert_eq!(canaries(), 0);
+}
+
+/// Tells where it begins.
+#[inline(never)]
+fn leave_on_the_stack() -> *const libc::c_void {
+    let left = [CANARY; LEFT_BYTES];
+    black_box(&left).as_ptr().cast()
+}
+
+const CANARY: u8 = 0xa5;
+
+/// Both what is written over, and what is given back.
+const LEFT_BYTES: usize = 300 << 10;
