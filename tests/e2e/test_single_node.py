@@ -156,11 +156,15 @@ class SingleNode(Case):
         # Else an empty search would pass: while it is open, it knows the paths.
         self.assertIn(b"canary-of-a-path", self.found_in_memory(secrets))
         self.expect(self.node.write("sys/seal"), 204)
-        # What the last connection held goes a moment later.
-        wait_for("its memory to be wiped", lambda: not self.found_in_memory(secrets))
+        # What the last connection held goes a moment later, and what is on stacks some seconds later.
+        try:
+            wait_for("its memory to be wiped", lambda: not self.found_in_memory(secrets))
+        except AssertionError as error:
+            raise AssertionError(f"{error}: {self.found_in_memory(secrets)}") from None
 
     def found_in_memory(self, secrets):
-        process, found = pathlib.Path("/proc", str(self.node.process.popen.pid)), set()
+        """Each with its mapping and what stands around it, which tell whose it is."""
+        process, found = pathlib.Path("/proc", str(self.node.process.popen.pid)), {}
         try:
             memory = open(process / "mem", "rb", buffering=0)
         except PermissionError:
@@ -181,7 +185,9 @@ class SingleNode(Case):
                         # Given back meanwhile, or locked against every reader.
                         break
                     if content.count(0) < len(content):
-                        found |= {secret for secret in secrets if secret in content}
+                        for secret in secrets:
+                            if (offset := content.find(secret)) >= 0:
+                                found[secret] = span, hex(at + offset), content[max(offset - 64, 0) : offset + 128]
         return found
 
     def test_files_are_for_their_owner_alone(self):
