@@ -5,6 +5,9 @@
 #   docker-compose exec node1 strongroom operator init -key-shares=1 -key-threshold=1
 #   docker-compose exec node1 strongroom operator unseal       # then node2 and node3
 #
+# A node gets its vote up to some ten seconds after it was unsealed. One may be killed once
+# `strongroom operator raft list-peers` shows three voters.
+#
 # Clients speak plain HTTP here, on this machine's own address alone; nodes speak TLS to each other.
 # Prometheus, with the alerts of deploy/prometheus, is at http://127.0.0.1:9090.
 # Ports: STRONGROOM_PORT and STRONGROOM_PROMETHEUS_PORT.

@@ -163,7 +163,7 @@ class Containers(Case):
         before = len(result.problems)
         super().run(result)
         if len(result.problems) > before and not self.missing:
-            logs = self.compose("logs", "--tail=40", check=False).stdout.decode(errors="replace")
+            logs = self.compose("logs", "--no-color", "--tail=40", check=False).stdout.decode(errors="replace")
             result.problems.append(("the end of the containers' logs", logs))
 
     def setUp(self):
@@ -197,6 +197,8 @@ class Containers(Case):
             wait_for(f"{node} to be open", lambda node=node: re.search(r"Sealed +false", self.strongroom(node, "status", check=False)))
         front = Server(f"http://127.0.0.1:{self.ports['STRONGROOM_PORT']}", token)
         wait_for("HAProxy to serve", lambda: self.quiet(lambda: front.read("sys/health?standbyok=true").status) == 200)
+        # Who joins a leader that is older than `server_stabilization_time` waits as long for its vote.
+        wait_for("a node to spare", lambda: self.expect(front.read("sys/storage/raft/autopilot/state"), 200).data()["failure_tolerance"])
         self.expect(front.write("sys/mounts/kv", {"type": "kv"}), 204)
         answers, stop = [], threading.Event()
 
