@@ -8,9 +8,11 @@
 
 mod background;
 mod brief;
+mod each;
 
 pub use background::Background;
 pub use brief::{Brief, Piece};
+pub use each::on_each_worker;
 
 use std::cell::Cell;
 use std::io;

@@ -58,6 +58,7 @@ mod tokens;
 mod unsealing;
 mod uploads;
 mod usage;
+mod wiping;
 mod workers;
 
 pub use addresses::watch_addresses;

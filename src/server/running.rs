@@ -16,6 +16,7 @@ use super::notify::{Life, Notify, tell};
 use super::reads::forget_reads;
 use super::signals::{Signals, Told};
 use super::sweeping::sweep_caches;
+use super::wiping::wipe_while_sealed;
 use super::{
     CertificateWatch, JoinTarget, Node, Pod, Tasks, count_usage, join_with_file, register,
     renew_certificate, retry_join, run_revoker, run_schedules, run_workers, settle_seals,
@@ -113,6 +114,7 @@ impl Running {
         tasks.spawn("schedules", run_schedules(node.control.clone(), node.pipeline.clone()));
         tasks.spawn("usage", count_usage(node.control.clone(), node.pipeline.clone()));
         tasks.spawn("cache", sweep_caches(node.control.clone()));
+        tasks.spawn("wiping", wipe_while_sealed(node.control.clone()));
         tasks.spawn("cors", watch_cors(node.control.clone(), cors));
         entrance.open(node.service.clone());
         if let Some(reader) = node.service.reader.get() {

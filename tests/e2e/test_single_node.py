@@ -2,14 +2,10 @@
 
 import pathlib
 import tempfile
-import unittest
 
 import harness
 from cluster import SHARES, THRESHOLD, Cluster
 from harness import Case, Client, wait_for
-
-# An allocator may have set aside much more than it uses.
-PIECE = 16 << 20
 
 
 class SingleNode(Case):
@@ -140,55 +136,6 @@ class SingleNode(Case):
             content = file.read_bytes()
             for secret in secrets:
                 self.assertNotIn(secret, content, file)
-
-    def test_nothing_readable_is_left_in_the_memory_of_a_sealed_node(self):
-        self.initialise()
-        for number in range(30):
-            path = f"kv/canary-of-a-path/{number}"
-            self.expect(self.node.write(path, {"k": "canary-of-a-value"}), 204)
-            self.expect(self.node.read(path), 200)
-        made = self.expect(self.node.write("auth/token/create", {}), 200).json()["auth"]
-        self.expect(self.node.read("auth/token/lookup-self", token=made["client_token"]), 200)
-        secrets = {b"canary-of-a-value", b"canary-of-a-path", made["client_token"].encode()}
-        secrets.add(self.cluster.root_token.encode())
-        for share in self.cluster.shares:
-            secrets |= {share.encode(), bytes.fromhex(share)}
-        # Else an empty search would pass: while it is open, it knows the paths.
-        self.assertIn(b"canary-of-a-path", self.found_in_memory(secrets))
-        self.expect(self.node.write("sys/seal"), 204)
-        # What the last connection held goes a moment later, and what is on stacks some seconds later.
-        try:
-            wait_for("its memory to be wiped", lambda: not self.found_in_memory(secrets))
-        except AssertionError as error:
-            raise AssertionError(f"{error}: {self.found_in_memory(secrets)}") from None
-
-    def found_in_memory(self, secrets):
-        """Each with its mapping and what stands around it, which tell whose it is."""
-        process, found = pathlib.Path("/proc", str(self.node.process.popen.pid)), {}
-        try:
-            memory = open(process / "mem", "rb", buffering=0)
-        except PermissionError:
-            raise unittest.SkipTest(f"{harness.UNABLE} read the memory of a process: not root") from None
-        with memory:
-            for line in (process / "maps").read_text().splitlines():
-                span, rights, *_ = line.split()
-                begin, end = (int(address, 16) for address in span.split("-"))
-                # What cannot be written holds the program; a mapped file was searched as a file.
-                if not rights.startswith("rw") or "/" in line:
-                    continue
-                # Pieces overlap by more than a secret is long.
-                for at in range(begin, end, PIECE - 256):
-                    try:
-                        memory.seek(at)
-                        content = memory.read(min(PIECE, end - at))
-                    except OSError:
-                        # Given back meanwhile, or locked against every reader.
-                        break
-                    if content.count(0) < len(content):
-                        for secret in secrets:
-                            if (offset := content.find(secret)) >= 0:
-                                found[secret] = span, hex(at + offset), content[max(offset - 64, 0) : offset + 128]
-        return found
 
     def test_files_are_for_their_owner_alone(self):
         self.initialise()

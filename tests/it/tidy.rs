@@ -267,6 +267,7 @@ const LAYERS: &[(&str, &[&str])] = &[
             "sys",
             "telemetry",
             "text",
+            "threads",
             "txn",
         ],
     ),
