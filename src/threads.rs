@@ -25,7 +25,8 @@ use tokio::runtime::{Builder, Handle};
 
 use crate::allocator;
 
-/// A thread for any of the process's processors.
+/// A thread for any of the process's processors. It wipes its stack when its work has returned: the C library
+/// keeps that for the next thread.
 ///
 /// # Errors
 /// As [`std::thread::Builder::spawn`].
@@ -33,9 +34,13 @@ pub fn spawn<T: Send + 'static>(
     name: &str,
     work: impl FnOnce() -> T + Send + 'static,
 ) -> io::Result<JoinHandle<T>> {
+    // Else what it holds would be copied through the thread's first frames, which outlast the wiping.
+    let work = Box::new(work);
     std::thread::Builder::new().name(name.to_owned()).spawn(|| {
         unbind();
-        work()
+        let done = in_own_frame(work);
+        allocator::wipe_stack();
+        done
     })
 }
 
@@ -43,7 +48,7 @@ pub fn spawn<T: Send + 'static>(
 pub fn runtime() -> Builder {
     let mut builder = Builder::new_multi_thread();
     builder.enable_all().on_thread_start(unbind).on_thread_park(allocator::collect);
-    // The C library keeps the stack of a thread that has ended, for the next one.
+    // As in `spawn`.
     builder.on_thread_stop(allocator::wipe_stack);
     builder
 }
@@ -59,6 +64,11 @@ pub fn runtime_of_requests() -> Builder {
         allocator::collect();
     });
     builder
+}
+
+#[inline(never)]
+fn in_own_frame<T>(work: Box<dyn FnOnce() -> T>) -> T {
+    work()
 }
 
 fn bind(worker: usize, workers: usize) {

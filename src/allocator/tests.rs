@@ -1,8 +1,10 @@
 use std::hint::black_box;
 use std::os::fd::AsRawFd as _;
 use std::os::unix::fs::FileExt as _;
+use std::sync::mpsc;
 
 use super::*;
+use crate::threads;
 
 /// Its crate has no name for it, and another version may count otherwise.
 #[test]
@@ -12,23 +14,50 @@ fn the_option_that_is_set_is_the_delay_of_ten_milliseconds() {
 
 #[test]
 fn a_thread_that_collects_keeps_nothing_of_calls_that_have_returned() {
-    let file = tempfile::tempfile().unwrap();
     let lowest = leave_on_the_stack();
-    let canaries = || {
-        // But for the top, where this looking has frames of its own.
-        let mut left = vec![0; LEFT_BYTES - (4 << 10)];
-        // Not by `/proc/self/mem`: other tests close that to all but root.
-        #[expect(unsafe_code, reason = "shows memory that belongs to no value")]
-        // SAFETY: the system reads it, not the program, and fails where it cannot.
-        let written = unsafe { libc::pwrite(file.as_raw_fd(), lowest, left.len(), 0) };
-        assert_eq!(usize::try_from(written), Ok(left.len()));
-        file.read_exact_at(&mut left, 0).unwrap();
-        left.as_chunks().0.iter().filter(|word| **word == [CANARY; 8]).count()
-    };
-    assert!(canaries() * 8 > LEFT_BYTES / 2);
+    assert!(canaries(lowest) * 8 > LEFT_BYTES / 2);
     ASKED.fetch_add(1, Ordering::Relaxed);
     collect();
-    assert_eq!(canaries(), 0);
+    assert_eq!(canaries(lowest), 0);
+}
+
+#[test]
+fn a_thread_that_ends_leaves_nothing_on_its_stack() {
+    let (tell, told) = mpsc::channel();
+    let work = move || LAST_LOOK.set(Some(LastLook(leave_on_the_stack(), tell)));
+    threads::spawn("plain", work.clone()).unwrap();
+    assert_eq!(told.recv(), Ok(0), "by itself");
+    let runtime = threads::runtime().worker_threads(1).build().unwrap();
+    runtime.block_on(runtime.spawn_blocking(work)).unwrap();
+    drop(runtime);
+    assert_eq!(told.recv(), Ok(0), "of a runtime");
+}
+
+/// Tells the [`canaries`] as its thread ends: later the stack may be another's.
+struct LastLook(*const libc::c_void, mpsc::Sender<usize>);
+
+impl Drop for LastLook {
+    fn drop(&mut self) {
+        self.1.send(canaries(self.0)).unwrap();
+    }
+}
+
+thread_local! {
+    static LAST_LOOK: Cell<Option<LastLook>> = const { Cell::new(None) };
+}
+
+/// How many words of [`leave_on_the_stack`] are still there.
+fn canaries(lowest: *const libc::c_void) -> usize {
+    let file = tempfile::tempfile().unwrap();
+    // But for the top, where this looking has frames of its own.
+    let mut left = vec![0; LEFT_BYTES - (4 << 10)];
+    // Not by `/proc/self/mem`: other tests close that to all but root.
+    #[expect(unsafe_code, reason = "shows memory that belongs to no value")]
+    // SAFETY: the system reads it, not the program, and fails where it cannot.
+    let written = unsafe { libc::pwrite(file.as_raw_fd(), lowest, left.len(), 0) };
+    assert_eq!(usize::try_from(written), Ok(left.len()));
+    file.read_exact_at(&mut left, 0).unwrap();
+    left.as_chunks().0.iter().filter(|word| **word == [CANARY; 8]).count()
 }
 
 /// Tells where it begins.

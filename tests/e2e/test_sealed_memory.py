@@ -60,6 +60,7 @@ class SealedMemory(Case):
             list(pool.map(write_and_read, range(20 * WORKERS)))
         shares, keys = node.cluster.shares, Memory(node.process).locked_keys()
         self.assertGreaterEqual(len(keys), 5, "the root key, a term's, and those of names, entries and nodes")
+        keys.add(bytes.fromhex(self.expect(node.read("sys/audit-chain/file"), 200).data()["key"]))
         # A register that is put aside holds half of one.
         halves = {key[at : at + 16] for key in [*keys, *map(bytes.fromhex, shares)] for at in (0, 16)}
         return halves | {text.encode() for text in [PATH, VALUE, token, node.token, *shares]}
