@@ -14,14 +14,14 @@ from cluster import Cluster
 from harness import Case, wait_for
 
 # ptrace(2), waitpid(2)
-SEIZE, INTERRUPT, DETACH = 0x4206, 0x4207, 17
+SEIZE, INTERRUPT, CONTINUE, DETACH = 0x4206, 0x4207, 7, 17
 WAIT_FOR_THREADS = 0x40000000
+ptrace = ctypes.CDLL(None).ptrace
 
 
 @contextlib.contextmanager
 def stopped(node, name):
     """Its threads whose name begins so."""
-    ptrace = ctypes.CDLL(None).ptrace
     tasks = pathlib.Path(f"/proc/{node.process.popen.pid}/task")
     with contextlib.ExitStack() as resumed:
         count = refused = 0
@@ -35,13 +35,25 @@ def stopped(node, name):
                     refused += 1
                     continue
                 resumed.callback(ptrace, DETACH, thread, None, None)
-                ptrace(INTERRUPT, thread, None, None)
-                os.waitpid(thread, WAIT_FOR_THREADS)
+                wait_for(f"a thread {name} to sleep", lambda: stop_asleep(task))
                 count += 1
         if refused and not count:
             raise unittest.SkipTest("to stop a thread of the server needs CAP_SYS_PTRACE")
         assert count, f"no thread is named {name}"
         yield
+
+
+def stop_asleep(task):
+    """Whether it is stopped. One that is at work goes on: it may hold a lock, and would stop other threads too."""
+    thread, call = int(task.name), task / "syscall"
+    # "running", or the call that it sleeps in: proc_pid_syscall(5).
+    before = call.read_text()
+    ptrace(INTERRUPT, thread, None, None)
+    os.waitpid(thread, WAIT_FOR_THREADS)
+    if before[0].isdigit() and call.read_text() == before:
+        return True
+    ptrace(CONTINUE, thread, None, None)
+    return False
 
 
 def gauge(node, name):
