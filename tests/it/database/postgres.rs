@@ -89,7 +89,7 @@ fn what_fails_half_way_leaves_nothing_and_tells_no_password() {
     let server = server_of(&postgres);
     let table = [
         "CREATE ROLE \"{{name}}\" LOGIN PASSWORD '{{password}}'; GRANT nosuch TO \"{{name}}\"",
-        "CREATE ROLE \"{{name}}\" LOGIN PASSWORD {{password}}",
+        "CREATE ROLE \"{{name}}\" LOGIN PASSWORD NULL '{{password}}'",
         "nonsense",
     ];
     for creation in table {
