@@ -8,7 +8,8 @@ use std::mem::MaybeUninit;
 pub fn wipe_stack() {
     let here = 0_u8;
     let far = (&raw const here).addr().saturating_sub(CALLS_BYTES);
-    let far = far - far % PAGE_BYTES_MAX;
+    let page_bytes = usize::try_from(getpagesize()).unwrap_or(PAGE_BYTES_MAX);
+    let far = far - far % page_bytes;
     if let Some(lowest) = lowest()
         && let Some(bytes) = far.checked_sub(lowest.addr())
     {
@@ -18,7 +19,14 @@ pub fn wipe_stack() {
             libc::madvise(lowest, bytes, libc::MADV_DONTNEED)
         };
     }
-    zeroize::zeroize_stack::<{ CALLS_BYTES + PAGE_BYTES_MAX }>();
+    // What is written over stays in memory, for each thread.
+    if page_bytes == PAGE_BYTES_MIN {
+        zeroize::zeroize_stack::<{ CALLS_BYTES + PAGE_BYTES_MIN }>();
+    } else {
+        zeroize::zeroize_stack::<{ CALLS_BYTES + PAGE_BYTES_MAX }>();
+    }
+    // As a tail call that would begin above `here`, and might end before `far`.
+    std::hint::black_box(&here);
 }
 
 /// The address at which this thread's stack would overflow.
@@ -40,5 +48,12 @@ fn lowest() -> Option<*mut libc::c_void> {
 /// For the frame of [`wipe_stack`] and the C library's below it: many times what they take.
 const CALLS_BYTES: usize = 16 << 10;
 
-/// A multiple of every page size there is.
+/// Of the page sizes there are.
+const PAGE_BYTES_MIN: usize = 4 << 10;
 const PAGE_BYTES_MAX: usize = 64 << 10;
+
+// Not that of `rustix`: before Linux 6.4 it reads `/proc/self/auxv`, which this process closes to all but root.
+#[expect(unsafe_code, reason = "as in `getpagesize(2)`")]
+unsafe extern "C" {
+    safe fn getpagesize() -> libc::c_int;
+}
