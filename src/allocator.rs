@@ -11,7 +11,6 @@ use std::cell::Cell;
 use std::sync::atomic::{AtomicU64, Ordering};
 
 use mimalloc as _;
-use tokio::runtime::Handle;
 
 /// In pages of 2 MiB an idle node has four times the memory, and a busy one is no faster.
 pub fn keep_pages_small() {
@@ -24,7 +23,7 @@ pub fn keep_pages_small() {
 }
 
 /// What a checkpoint frees is wanted again within seconds: given back at once, as `mimalloc` would, each page
-/// of it is a fault then. [`give_back`] does not wait.
+/// of it is a fault then. [`collect`] does not wait.
 ///
 /// Whole pieces of 32 MiB go back at once: a thread that took one over would keep all of it for good, such as
 /// that in which a segment of the log was read at the start.
@@ -37,25 +36,19 @@ pub fn keep_freed_pages() {
     }
 }
 
-/// Asks the threads of these runtimes to [`collect`], and wakes them for it as far as tasks do. To be
-/// called in a runtime.
-pub fn give_back(runtimes: &[Handle]) {
-    #[cfg(target_env = "gnu")]
-    drop(tokio::task::spawn_blocking(|| {
-        // LMDB takes the pages of large values from the C library, which would keep a whole checkpoint's.
-        malloc_trim(0);
-        // Without this work the thread would end, and leave its heap to those that collect.
-        collect();
-    }));
+/// Makes every thread's next [`collect`] do its work.
+pub fn ask_to_collect() {
     ASKED.fetch_add(1, Ordering::Relaxed);
-    for runtime in runtimes {
-        for _ in 0..runtime.metrics().num_workers() {
-            drop(runtime.spawn(async { collect() }));
-        }
-    }
 }
 
-/// Of this thread's heap and stack. Takes milliseconds, once after each [`give_back`].
+/// Of the C library's heap: LMDB takes the pages of large values from there, and it would keep a whole
+/// checkpoint's. Blocks.
+pub fn trim() {
+    #[cfg(target_env = "gnu")]
+    malloc_trim(0);
+}
+
+/// Of this thread's heap and stack. Takes up to milliseconds, once after each [`ask_to_collect`].
 pub fn collect() {
     let asked = ASKED.load(Ordering::Relaxed);
     if DONE.replace(asked) != asked {

@@ -8,11 +8,11 @@
 
 mod background;
 mod brief;
-mod each;
+mod collector;
 
 pub use background::Background;
 pub use brief::{Brief, Piece};
-pub use each::on_each_worker;
+pub use collector::Collector;
 
 use std::cell::Cell;
 use std::io;

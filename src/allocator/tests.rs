@@ -16,7 +16,7 @@ fn the_option_that_is_set_is_the_delay_of_ten_milliseconds() {
 fn a_thread_that_collects_keeps_nothing_of_calls_that_have_returned() {
     let lowest = leave_on_the_stack();
     assert!(canaries(lowest) * 8 > LEFT_BYTES / 2);
-    ASKED.fetch_add(1, Ordering::Relaxed);
+    ask_to_collect();
     collect();
     assert_eq!(canaries(lowest), 0);
 }

@@ -6,9 +6,9 @@ use std::time::Duration;
 use tokio::runtime::Handle;
 
 use super::replicated::StartError;
-use crate::allocator;
 use crate::raft::{DiskStateStore, Options, RaftLog};
 use crate::store::StateOptions;
+use crate::threads::Collector;
 
 /// With checkpoints up to a quarter sooner, by the node's id. All nodes apply the same entries: with the
 /// same bounds all disks would be busy at the same time, and no quorum left that is quick.
@@ -33,7 +33,7 @@ pub(super) fn watch_load(
     store: &Arc<DiskStateStore>,
 ) -> Result<(), StartError> {
     let runtime = raft.runtime().ok_or("raft has no runtime")?;
-    let runtimes = [runtime.clone(), Handle::current()];
+    let mut collector = Collector::new([runtime.clone(), Handle::current()]);
     let (raft, store, mut load) = (Arc::downgrade(raft), Arc::downgrade(store), Load::default());
     drop(runtime.spawn(async move {
         loop {
@@ -46,7 +46,7 @@ pub(super) fn watch_load(
                 drop(tokio::task::spawn_blocking(move || state.checkpoint_unhurried()).await);
             }
             if due.memory {
-                allocator::give_back(&runtimes);
+                collector.begin_round();
             }
         }
     }));

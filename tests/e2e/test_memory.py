@@ -1,5 +1,6 @@
 """What writes and reads have taken of a node's memory goes back to the system."""
 
+import concurrent.futures
 import itertools
 import pathlib
 import re
@@ -9,6 +10,8 @@ from cluster import Cluster
 from harness import Case, wait_for
 
 SECRETS = 600
+# As on a large machine, where most of them sleep most of the time.
+WORKERS = 32
 
 
 def megabytes(node):
@@ -43,3 +46,19 @@ class Memory(Case):
 
         wait_for("reads to take memory", has_grown, seconds=120)
         wait_for("the memory of reads to go back", lambda: megabytes(node) < before + 8, seconds=90)
+
+    def test_workers_that_sleep_give_back_what_a_burst_has_taken(self):
+        cluster = Cluster(tempfile.mkdtemp(dir=self.folder), count=1)
+        cluster.env = {"TOKIO_WORKER_THREADS": str(WORKERS)}
+        self.addCleanup(cluster.stop)
+        node = cluster.start().active()
+        before, body = megabytes(node), {"input": "AAAA" * 500_000}
+
+        def hash_much(_):
+            self.expect(node.write("sys/tools/hash", body), 200)
+            return megabytes(node)
+
+        with concurrent.futures.ThreadPoolExecutor(WORKERS) as pool:
+            burst = lambda: max(pool.map(hash_much, range(4 * WORKERS)))
+            wait_for("a burst to take memory", lambda: burst() > before + 80)
+        wait_for("its memory to go back", lambda: megabytes(node) < before + 25)

@@ -233,7 +233,6 @@ const LAYERS: &[(&str, &[&str])] = &[
     (
         "server",
         &[
-            "allocator",
             "audit",
             "auth",
             "backup",
