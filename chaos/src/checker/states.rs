@@ -6,6 +6,7 @@ use std::io::BufReader;
 use std::path::Path;
 use std::time::Duration;
 
+use futures_util::future::try_join_all;
 use strongroom::backup::{Meta, unpack};
 use tokio::time::{Instant, sleep};
 
@@ -22,17 +23,13 @@ pub(crate) struct State {
 }
 
 /// Each node is asked for a snapshot, which it makes of its own state; again where something was
-/// written in between.
+/// written in between. All at once: a large state takes longer than the nodes go without writing by themselves.
 pub(crate) async fn check(cluster: &Cluster) -> Result<Vec<String>, String> {
     let deadline = Instant::now() + WAIT_MAX;
     loop {
-        let mut states = Vec::new();
-        for node in &cluster.nodes {
-            let file = node.folder.join(SNAPSHOT);
-            let save = ["operator", "raft", "snapshot", "save", &file.display().to_string()];
-            node.operate(&cluster.root_token, &save).await?;
-            states.push(read(&node.name, &file)?);
-        }
+        try_join_all(cluster.nodes.iter().map(|node| save(node, &cluster.root_token))).await?;
+        let states = cluster.nodes.iter().map(|node| read(&node.name, &node.folder.join(SNAPSHOT)));
+        let states = states.collect::<Result<Vec<_>, _>>()?;
         if let Some(mut problems) = compare(&states) {
             let first = cluster.nodes.first().ok_or("no nodes")?;
             problems.extend(open(first, &cluster.shares()).await.err());
@@ -43,6 +40,11 @@ pub(crate) async fn check(cluster: &Cluster) -> Result<Vec<String>, String> {
         }
         sleep(Duration::from_millis(100)).await;
     }
+}
+
+async fn save(node: &Node, token: &str) -> Result<(), String> {
+    let file = node.folder.join(SNAPSHOT).display().to_string();
+    node.operate(token, &["operator", "raft", "snapshot", "save", &file]).await
 }
 
 /// Decrypts each record.
