@@ -151,6 +151,7 @@ async fn disturb(arguments: &Arguments, mut machine: Machine) -> ExitCode {
         profile,
         log_entries_kept,
         compares_logs: true,
+        mixes_threads: !arguments.figures,
     };
     let mut cluster = match Cluster::new(&place, usize::from(arguments.nodes)).await {
         Ok(cluster) => cluster,

@@ -35,6 +35,8 @@ pub(crate) struct Node {
     cluster_address: String,
     log_entries_kept: u64,
     pub(crate) compares_logs: bool,
+    /// Of requests, where it is not left to the machine.
+    workers: Option<usize>,
     /// What the configuration has of the product's own.
     own: Own,
     /// What starts the server: it may have to be brought to its place first.
@@ -76,6 +78,7 @@ impl Node {
             cluster_address,
             log_entries_kept: place.log_entries_kept,
             compares_logs: place.compares_logs,
+            workers: place.mixes_threads.then_some(if number == 2 { 8 } else { 2 }),
             own: place.product.own(place.profile, number),
             command,
             process: Mutex::new(None),
@@ -140,6 +143,7 @@ impl Node {
             .env("PATH", std::env::var_os("PATH").unwrap_or_default())
             .env("HOME", &self.folder)
             .env("STRONGROOM_WIRE_TAP", self.wire())
+            .envs(self.workers.map(|workers| ("TOKIO_WORKER_THREADS", workers.to_string())))
             .envs(clock.into_iter().flatten())
             .stdin(Stdio::null())
             .stdout(copy)
@@ -409,6 +413,8 @@ pub(crate) struct Place<'a> {
     pub(crate) log_entries_kept: u64,
     /// Whether the nodes' logs are compared, for which the first keeps all of its own.
     pub(crate) compares_logs: bool,
+    /// Whether the second node has the threads of a large machine and the others those of a small one, whichever this is.
+    pub(crate) mixes_threads: bool,
 }
 
 /// Whose server it is: they read the same configuration, but for what is ours alone.

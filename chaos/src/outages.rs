@@ -94,6 +94,7 @@ impl Side {
             profile,
             log_entries_kept,
             compares_logs: false,
+            mixes_threads: false,
         };
         let mut cluster = Cluster::new(&place, 3).await?;
         cluster.found().await?;

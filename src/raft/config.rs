@@ -81,7 +81,6 @@ pub struct Options {
 
 impl Default for Options {
     fn default() -> Self {
-        let cores = std::thread::available_parallelism().map_or(1, usize::from);
         Self {
             timing: Timing::default(),
             transaction_bytes_max: 8 * 1024 * 1024,
@@ -90,7 +89,7 @@ impl Default for Options {
             log_bytes_kept: 1 << 30,
             snapshot_every_entries: 50_000,
             notifications_max: 65_536,
-            threads: if cores > 2 { 2 } else { 1 },
+            threads: 1,
         }
     }
 }

@@ -130,6 +130,8 @@ async fn consensus(
         Storage::Inmem(_) => return Ok((Arc::new(Alone::of(barrier)), String::new())),
         Storage::Raft(raft) => raft,
     };
+    // One a core, unless `TOKIO_WORKER_THREADS` says otherwise.
+    let workers = tokio::runtime::Handle::current().metrics().num_workers();
     let node = Replicated::start(Replication {
         barrier: barrier.clone(),
         clock: clock.clone(),
@@ -139,7 +141,7 @@ async fn consensus(
         api_address: api_address.to_owned(),
         cluster_listen: cluster_listen(config)?,
         cluster_address: config.cluster_addr.authority(),
-        options: options(raft),
+        options: Options { threads: if workers > 2 { 2 } else { 1 }, ..options(raft) },
         state: state_options(raft)?,
         requests: Arc::new(doors.entrance()),
         admits: Arc::new(doors.entrance()),

@@ -12,7 +12,7 @@ use crate::record::FEATURE_LEVEL;
 /// With one thread for raft, which [`step`] holds up, and timers so long that `a` leads on all the same.
 async fn three() -> World {
     let timing = Timing::new(Profile::Lan, 10);
-    World::of(&["a", "b", "c"], Options { timing, threads: 1, ..Options::default() }).await
+    World::of(&["a", "b", "c"], Options { timing, ..Options::default() }).await
 }
 
 /// Lets a change send raft its next message, and raft carry that out. The first of a demotion is its

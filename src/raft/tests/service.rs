@@ -24,7 +24,7 @@ async fn leading(observer: Arc<dyn ApplyObserver>) -> Arc<RaftLog> {
         state: Arc::new(MemoryStateStore::default()),
         observer,
         peers: Arc::new(NoPeers),
-        options: Options { threads: 1, ..Options::default() },
+        options: Options::default(),
     };
     let node = RaftLog::start(parts).await.unwrap();
     node.set_candidate(true);
@@ -168,7 +168,7 @@ async fn a_node_goes_on_after_a_vote_took_more_ticks_to_save_than_rafts_queue_ho
         state: Arc::new(MemoryStateStore::default()),
         observer: Arc::new(NoObserver),
         peers: Arc::new(NoPeers),
-        options: Options { timing, notifications_max: 32, threads: 1, ..Options::default() },
+        options: Options { timing, notifications_max: 32, ..Options::default() },
     };
     let node = RaftLog::start(parts).await.unwrap();
     node.set_candidate(true);

@@ -33,6 +33,7 @@ impl Liar {
             profile,
             log_entries_kept: 1,
             compares_logs: true,
+            mixes_threads: false,
         };
         let mut cluster = Cluster::new(&place, 1).await.unwrap();
         let listener = TcpListener::bind(("127.0.0.1", 0)).await.unwrap();

@@ -33,6 +33,7 @@ async fn a_state_that_its_shares_do_not_open_is_found() {
             profile: "lan",
             log_entries_kept: 1,
             compares_logs: true,
+            mixes_threads: false,
         };
         let node = Node::new(&place, 1).await.unwrap();
         let found = open(&node, &["share".to_owned()]).await;
