@@ -88,7 +88,7 @@ pub enum Applied {
     /// Every write took effect.
     Committed,
     /// Nothing did: what the transaction had read has changed since.
-    Conflict(Contested),
+    Conflict(Contested, LockMode),
     /// Nothing did: it was proposed under another leadership.
     Fenced,
     /// Nothing did: this step of this request has taken effect before. What its response was is
@@ -108,6 +108,15 @@ pub enum Contested {
     Directory(StoredDirectory),
     Record(StoredKey),
     System(SystemKey),
+}
+
+/// How it queues there.
+#[derive(Clone, Copy, Debug, Eq, PartialEq)]
+pub enum LockMode {
+    /// With others of this mode: they are not in each other's way.
+    Shared,
+    /// Alone: it changes what it lost to.
+    Exclusive,
 }
 
 /// Bytes that the barrier has sealed: format, keyring term, nonce, AES-256-GCM.

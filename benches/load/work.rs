@@ -45,6 +45,15 @@ pub(crate) const WORKS: &[Work] = &[
             _ => read(prepared, client, number),
         },
     },
+    // All that is under way then has read the token as it was before.
+    Work {
+        name: "kv-write-renew",
+        need: Need::Secrets,
+        ask: |prepared, client, number| match (client, number % 20) {
+            (0, 19) => post("auth/token/renew-self", &Bytes::from_static(b"{}")),
+            _ => write(prepared, client, number),
+        },
+    },
     Work {
         name: "kv-list",
         need: Need::Names,

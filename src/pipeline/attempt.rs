@@ -11,6 +11,7 @@ use super::outside::{Acted, outrun};
 use super::{Asked, Attempt, Commit, Known, Pipeline, Spent, past, revoke_spent, wrap};
 use crate::audit::Side;
 use crate::namespace;
+use crate::record::LockMode;
 use crate::request::{Error, Reply, Request};
 use crate::router::Target;
 use crate::txn::Txn;
@@ -46,7 +47,7 @@ impl Pipeline {
         self.measured.check(begun.elapsed());
         let Verdict { mut refusal, spent } = verdict;
         if refusal.is_some() && self.is_overtaken(request, known)? {
-            return Ok(Attempt::Conflict(None));
+            return Ok(Attempt::Conflict(None, LockMode::Exclusive));
         }
         known.spends_last = spent == Spent::Last;
         if !known.audited {
@@ -78,7 +79,7 @@ impl Pipeline {
             outcome = outcome.map_err(Error::once_begun);
         }
         let outcome = match outcome {
-            Err(Error::Conflict) => return Ok(Attempt::Conflict(None)),
+            Err(Error::Conflict) => return Ok(Attempt::Conflict(None, LockMode::Exclusive)),
             Err(Error::Outside(question)) if !acts_outside => {
                 return Ok(Attempt::Outside(question));
             }
@@ -184,7 +185,7 @@ impl Pipeline {
         };
         match committed {
             // It was done outside, and must not be said to stand where its lease does not.
-            Commit::Conflict(_) | Commit::NoRoom if acts_outside => {
+            Commit::Conflict(..) | Commit::NoRoom if acts_outside => {
                 Box::pin(self.give_up(known)).await;
                 let outcome = outcome.and_then(|_| Err(outrun()));
                 Ok(Box::pin(self.keep_outcome(request, known, outcome)).await)

@@ -6,6 +6,7 @@
 use super::errors::log_error;
 use super::{Commit, Pipeline};
 use crate::log::Point;
+use crate::record::LockMode;
 use crate::request::{Error, Operation, Request};
 use crate::txn::Txn;
 
@@ -54,7 +55,8 @@ impl Pipeline {
     /// Of a transaction that has written nothing.
     pub(super) async fn confirm(&self, txn: Txn, so_far: Confirmation) -> Result<Commit, Error> {
         if so_far != Confirmation::Outstanding {
-            return Ok(if txn.is_torn()? { Commit::Conflict(None) } else { Commit::Stands });
+            let torn = Commit::Conflict(None, LockMode::Shared);
+            return Ok(if txn.is_torn()? { torn } else { Commit::Stands });
         }
         let leads = self.log.begin().await.map_err(log_error)?.leadership == txn.leadership();
         // The next try asks first: what changes all the time does not change that.

@@ -35,7 +35,7 @@ use crate::identity::WhoCache;
 use crate::log::ReplicatedLog;
 use crate::namespace;
 use crate::policy_store::AclCache;
-use crate::record::{Applied, Contested, RequestId};
+use crate::record::{Applied, Contested, LockMode, RequestId};
 use crate::request::{Caller, Error, Operation, Question, Reply, Request};
 use crate::rng::Rng;
 use crate::router::{Router, Target};
@@ -97,7 +97,7 @@ pub struct Parts {
 enum Attempt {
     Done(Box<Result<Reply, Error>>),
     /// Nothing took effect: what it had read has changed.
-    Conflict(Option<Contested>),
+    Conflict(Option<Contested>, LockMode),
     /// Nothing took effect: too much is remembered of other requests.
     NoRoom,
     /// Nothing took effect: the handler wants to know something first.
@@ -194,10 +194,10 @@ impl Pipeline {
             // On the heap, as what follows: it is large, and whoever awaits it is larger yet.
             match guarded(Box::pin(self.attempt(request, asked, &mut known))).await {
                 Ok(Attempt::Done(outcome)) => break *outcome,
-                Ok(Attempt::Conflict(contested)) => {
+                Ok(Attempt::Conflict(contested, mode)) => {
                     self.measured.conflict();
                     let place = known.waits.place.take();
-                    match self.queues.lock_next(place, contested, deadline).await {
+                    match self.queues.lock_next(place, contested, mode, deadline).await {
                         Some(joined) => known.waits.place = Some(joined),
                         None => break Err(Error::Unavailable(CONTENDED.into())),
                     }
@@ -441,7 +441,7 @@ impl Pipeline {
                 return Ok(Commit::Unconfirmed);
             }
             Ok(None) => return Ok(Commit::Stands),
-            Err(Error::Conflict) => return Ok(Commit::Conflict(None)),
+            Err(Error::Conflict) => return Ok(Commit::Conflict(None, LockMode::Exclusive)),
             Err(error) => return Err(error),
         };
         if self.has_no_room(request, known)? {
@@ -464,7 +464,7 @@ impl Pipeline {
         }
         match proposed? {
             Applied::Committed => Ok(Commit::Stands),
-            Applied::Conflict(contested) => Ok(Commit::Conflict(Some(contested))),
+            Applied::Conflict(contested, mode) => Ok(Commit::Conflict(Some(contested), mode)),
             Applied::Fenced => Err(Error::NotActive),
             Applied::Repeated | Applied::Forgotten => Ok(Commit::Before),
             Applied::NoRoom => Ok(Commit::NoRoom),
@@ -482,7 +482,7 @@ enum Spent {
 
 enum Commit {
     Stands,
-    Conflict(Option<Contested>),
+    Conflict(Option<Contested>, LockMode),
     /// The request has taken effect before.
     Before,
     NoRoom,

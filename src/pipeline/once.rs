@@ -188,7 +188,7 @@ impl Pipeline {
         known: &mut Known,
     ) -> Result<Attempt, Error> {
         match commit {
-            Commit::Conflict(contested) => Ok(Attempt::Conflict(contested)),
+            Commit::Conflict(contested, mode) => Ok(Attempt::Conflict(contested, mode)),
             Commit::NoRoom => Ok(Attempt::NoRoom),
             Commit::Unconfirmed => Ok(Attempt::Unconfirmed),
             Commit::Before | Commit::Stands => {

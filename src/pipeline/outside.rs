@@ -203,7 +203,7 @@ impl Pipeline {
             tries += 1;
             let work = txn.work();
             let committed = self.commit(txn, request, known, (Step::Result, Some(outcome))).await?;
-            if !matches!(committed, Commit::Conflict(_)) || tries == COMMITS_MAX {
+            if !matches!(committed, Commit::Conflict(..)) || tries == COMMITS_MAX {
                 return Ok(committed);
             }
             txn = self.begin_again(known).await?;

@@ -214,7 +214,7 @@ impl Control {
             let entry = self.barrier.seal(batch, Repeat::default())?;
             match self.log().propose(entry).await.map_err(|_| Error::NotActive)? {
                 Applied::Committed => return Ok(()),
-                Applied::Conflict(_) => {}
+                Applied::Conflict(..) => {}
                 // Nothing is remembered of what has no request id.
                 Applied::Fenced
                 | Applied::Repeated

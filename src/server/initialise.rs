@@ -72,7 +72,7 @@ impl Control {
         let entry = barrier.seal(batch, Repeat::default())?;
         match self.log().propose(entry).await.map_err(unavailable)? {
             Applied::Committed => {}
-            Applied::Conflict(_) => return Err(Error::bad_request(ALREADY)),
+            Applied::Conflict(..) => return Err(Error::bad_request(ALREADY)),
             // Nothing is remembered of what has no request id.
             Applied::Fenced
             | Applied::Repeated

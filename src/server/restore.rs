@@ -307,7 +307,7 @@ impl Attempt<'_> {
             Applied::Committed => Ok(()),
             Applied::Damaged => Err(Error::internal("the snapshot was staged otherwise")),
             Applied::Fenced
-            | Applied::Conflict(_)
+            | Applied::Conflict(..)
             | Applied::Repeated
             | Applied::Forgotten
             | Applied::NoRoom => Err(Error::Unavailable(REPLACED.into())),

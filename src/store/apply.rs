@@ -10,9 +10,9 @@ use bytes::Bytes;
 
 use crate::clock::Timestamp;
 use crate::record::{
-    Applied, Ciphertext, Contested, Directory, Leadership, Record, Remembered, RequestId, Restore,
-    RestoreStep, Revision, SealedBatch, Staged, StoredDirectory, StoredKey, SystemKey, View,
-    ViewError,
+    Applied, Ciphertext, Contested, Directory, Leadership, LockMode, Record, Remembered, RequestId,
+    Restore, RestoreStep, Revision, SealedBatch, Staged, StoredDirectory, StoredKey, SystemKey,
+    View, ViewError,
 };
 
 /// What a committed entry changes; empty but for the time where it was refused.
@@ -64,7 +64,7 @@ pub fn apply(
         return Ok((applied, refused));
     }
     if let Some(contested) = first_conflict(view, batch)? {
-        return Ok((Applied::Conflict(contested), refused));
+        return Ok((conflict(batch, contested), refused));
     }
     let mut effects = Effects { time, ..Effects::default() };
     if let Some(restore) = &batch.restore {
@@ -91,7 +91,7 @@ pub fn apply(
             None => view.directory(directory)?,
         };
         if after.records == 0 {
-            return Ok((Applied::Conflict(Contested::Directory(*directory)), refused));
+            return Ok((conflict(batch, Contested::Directory(*directory)), refused));
         }
     }
     for (key, value) in &batch.system_writes {
@@ -189,6 +189,20 @@ fn first_conflict(view: &dyn View, batch: &SealedBatch) -> Result<Option<Contest
         }
     }
     Ok(None)
+}
+
+/// Who lost the race to create a record is taken to leave it alone next time, as with a directory's marker. If not,
+/// it may lose once more.
+fn conflict(batch: &SealedBatch, contested: Contested) -> Applied {
+    let mut written = batch.writes.iter().map(|write| write.key);
+    let changes_it = match contested {
+        Contested::Record(key) => {
+            written.any(|own| own == key) && !batch.reads.contains(&(key, Revision::ABSENT))
+        }
+        Contested::Directory(directory) => written.any(|own| own.directory() == directory),
+        Contested::System(key) => batch.system_writes.iter().any(|(own, _)| *own == key),
+    };
+    Applied::Conflict(contested, if changes_it { LockMode::Exclusive } else { LockMode::Shared })
 }
 
 /// What was read is as it was then, or the batch were refused.

@@ -259,11 +259,45 @@ fn sixty_four_writers_of_one_record_see_no_error_and_lose_no_update() {
     let server = Server::with_mounts(vec![("count/", counter())]);
     let writers =
         (0..64).map(|_| server.start(Operation::Update, "count/slow", &Value::Null, &server.root));
+    let before = server.entries();
     let outcomes = server.block_on(futures_util::future::join_all(writers));
     for outcome in &outcomes {
         assert!(outcome.is_ok(), "{outcome:?}");
     }
     assert_eq!(data(server.read("count/up").unwrap())["count"], 64);
+    assert!(server.entries() - before <= 3 * 64, "they go on losing to each other");
+}
+
+#[test]
+fn requests_under_way_when_their_token_is_renewed_try_again_together() {
+    /// Notes when it begins and ends.
+    async fn slowly(
+        call: &mut Call<'_, Arc<std::sync::Mutex<String>>>,
+        _: AnyParams,
+    ) -> Result<Reply, Error> {
+        call.state.lock().unwrap().push('(');
+        tokio::task::yield_now().await;
+        call.state.lock().unwrap().push(')');
+        if call.request.operation == Operation::Update {
+            let path = item(call);
+            call.storage.put(&path, &1)?;
+        }
+        Ok(Reply::default())
+    }
+    let route = Route::new("{name}", "Let others run.").read(slowly).write(slowly);
+    let (engine, runs) = (Engine::new("box", "", [route]).unwrap(), Arc::default());
+    let server = Server::with_mounts(vec![("box/", engine.mount(Arc::clone(&runs)).into())]);
+    let made = server.write("auth/token/create", &json!({"ttl": "1h"})).unwrap();
+    let token = made.auth.unwrap().client_token;
+    let start = |operation, path: &str| server.start(operation, path, &Value::Null, &token);
+    for operation in [Operation::Read, Operation::Update] {
+        runs.lock().unwrap().clear();
+        let mut all = Vec::from(["box/a", "box/b", "box/c"].map(|path| start(operation, path)));
+        all.push(start(Operation::Update, "auth/token/renew-self"));
+        server.block_on(futures_util::future::try_join_all(all)).unwrap();
+        // Each begins again as soon as it has lost, and before any has ended again.
+        assert_eq!(*runs.lock().unwrap(), "((()()()()))", "{operation:?}");
+    }
 }
 
 #[test]
@@ -388,7 +422,7 @@ fn storage_box() -> Arc<dyn Mount> {
     Engine::new("box", "", [route]).unwrap().mount(()).into()
 }
 
-fn item(call: &Call<'_>) -> String {
+fn item<S>(call: &Call<'_, S>) -> String {
     call.request.path.strip_prefix("box/").unwrap().to_owned()
 }
 
@@ -468,6 +502,6 @@ fn record_that_is_read_twice_is_checked_as_it_was_seen_first() {
         let batch = txn.into_batch().unwrap().unwrap();
         let entry = barrier.seal(batch, strongroom::barrier::Repeat::default()).unwrap();
         let applied = server.block_on(server.log.propose(entry)).unwrap();
-        assert!(matches!(applied, Applied::Conflict(Contested::Record(_))), "{applied:?}");
+        assert!(matches!(applied, Applied::Conflict(Contested::Record(_), _)), "{applied:?}");
     }
 }

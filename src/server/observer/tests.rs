@@ -4,13 +4,14 @@ use super::*;
 use crate::barrier::Repeat;
 use crate::clock::Timestamp;
 use crate::log::Point;
-use crate::record::{Contested, Leadership, Revision};
+use crate::record::{Contested, Leadership, LockMode, Revision};
 use crate::rng::{Rng, SystemRng};
 use crate::seal::{self, Initialised, RootKey, SealConfiguration};
 use crate::store::MemoryState;
 
 const LEADERSHIP: Leadership = Leadership { term: 4, node: 9 };
-const CONTESTED: Contested = Contested::System(SystemKey::Keyring);
+const CONFLICT: Applied =
+    Applied::Conflict(Contested::System(SystemKey::Keyring), LockMode::Exclusive);
 
 struct Node {
     barrier: Arc<Barrier>,
@@ -101,7 +102,7 @@ fn entry_that_no_unsealed_node_made_seals_the_node_whatever_came_of_it() {
             (batch, encoded, Bytes::new())
         }),
     ] {
-        for applied in [Applied::Committed, Applied::Conflict(CONTESTED), Applied::Fenced] {
+        for applied in [Applied::Committed, CONFLICT, Applied::Fenced] {
             let node = node();
             node.barrier.open(Arc::new(ours.keyring.clone()));
             node.sees(&entry(&ours.keyring, &[]), applied);
@@ -173,7 +174,7 @@ fn keyring_of_an_entry_without_effect_is_not_followed() {
     let node = node();
     node.barrier.open(Arc::new(made.keyring.clone()));
     let records = [(SystemKey::Keyring, Bytes::from_static(b"nonsense"))];
-    let applied = Applied::Conflict(CONTESTED);
+    let applied = CONFLICT;
     node.sees(&entry(&made.keyring, &records), applied);
     assert!(!node.barrier.is_sealed() && !node.is_alarmed());
 }
@@ -229,7 +230,7 @@ fn nodes_that_were_removed_are_cut_off() {
         }
         let records = [(SystemKey::RemovedNodes, ids(&[5, 6]))];
         let removal = entry(&made.keyring, &records);
-        node.sees(&removal, Applied::Conflict(CONTESTED));
+        node.sees(&removal, CONFLICT);
         assert!(node.cut.lock().unwrap().is_empty(), "nothing was removed");
         node.sees(&removal, Applied::Committed);
         assert_eq!(*node.cut.lock().unwrap(), [5, 6], "unsealed: {unsealed}");

@@ -77,10 +77,27 @@ fn stale_read_is_a_conflict_that_names_the_record() {
     let mut stale = batch(vec![put(key(1, 2))]);
     stale.reads = vec![(key(1, 1), Revision::ABSENT)];
     let outcome = state.apply(2, LEADERSHIP, &stale).unwrap();
-    assert_eq!(outcome, Applied::Conflict(Contested::Record(key(1, 1))));
+    assert_eq!(outcome, Applied::Conflict(Contested::Record(key(1, 1)), LockMode::Shared));
     assert_eq!(state.get(&key(1, 2)).unwrap(), None);
     stale.reads = vec![(key(1, 1), Revision(1))];
     committed(&state, 3, &stale);
+}
+
+#[test]
+fn only_who_changes_a_record_that_was_there_has_to_try_again_alone() {
+    let (state, lost, other) = (MemoryState::default(), key(1, 1), key(1, 2));
+    committed(&state, 1, &batch(vec![put(lost)]));
+    committed(&state, 2, &batch(vec![put(lost)]));
+    for (index, seen, write, mode) in [
+        (3, Revision(1), put(lost), LockMode::Exclusive),
+        (4, Revision(1), delete(lost), LockMode::Exclusive),
+        (5, Revision(1), put(other), LockMode::Shared),
+        (6, Revision::ABSENT, put(lost), LockMode::Shared),
+    ] {
+        let stale = SealedBatch { reads: vec![(lost, seen)], ..batch(vec![write]) };
+        let outcome = state.apply(index, LEADERSHIP, &stale).unwrap();
+        assert_eq!(outcome, Applied::Conflict(Contested::Record(lost), mode), "entry {index}");
+    }
 }
 
 /// As each other case says that it would be found anyway.
@@ -96,7 +113,7 @@ fn what_no_entry_has_changed_since_it_was_read_is_not_looked_up() {
     committed(&state, 2, &reader);
     committed(&state, 3, &batch(vec![put(key(1, 1))]));
     let outcome = state.apply(4, LEADERSHIP, &reader).unwrap();
-    assert_eq!(outcome, Applied::Conflict(Contested::Record(key(1, 1))));
+    assert_eq!(outcome, Applied::Conflict(Contested::Record(key(1, 1)), LockMode::Shared));
 }
 
 #[test]
@@ -107,7 +124,10 @@ fn stale_listing_is_a_conflict() {
     lister.directories = vec![(key(1, 0).directory(), Revision(1))];
     committed(&state, 2, &batch(vec![put(key(1, 2))]));
     let outcome = state.apply(3, LEADERSHIP, &lister).unwrap();
-    assert_eq!(outcome, Applied::Conflict(Contested::Directory(key(1, 0).directory())));
+    assert_eq!(
+        outcome,
+        Applied::Conflict(Contested::Directory(key(1, 0).directory()), LockMode::Shared)
+    );
 }
 
 #[test]
@@ -122,7 +142,7 @@ fn delete_that_was_to_leave_others_is_refused_when_it_would_be_the_last() {
     });
     committed(&state, 2, &rivals[0]);
     let outcome = state.apply(3, LEADERSHIP, &rivals[1]).unwrap();
-    assert_eq!(outcome, Applied::Conflict(Contested::Directory(directory)));
+    assert_eq!(outcome, Applied::Conflict(Contested::Directory(directory), LockMode::Exclusive));
     assert_eq!(state.directory(&directory).unwrap().records, 1);
 }
 
@@ -144,5 +164,8 @@ fn system_record_has_a_revision_to_be_checked() {
     first.system_writes = vec![(SystemKey::Cluster, Some(Bytes::from_static(b"id")))];
     committed(&state, 1, &first);
     let outcome = state.apply(2, LEADERSHIP, &first).unwrap();
-    assert_eq!(outcome, Applied::Conflict(Contested::System(SystemKey::Cluster)));
+    assert_eq!(
+        outcome,
+        Applied::Conflict(Contested::System(SystemKey::Cluster), LockMode::Exclusive)
+    );
 }
