@@ -40,8 +40,8 @@ impl Pipeline {
         })?;
         let limits = self.ttl.of(&target.entry.config);
         let now = txn.now();
+        let (owner, expires_at_most) = txn.check(|txn| owner(txn, request, known))?;
         let mut core = txn.core();
-        let (owner, expires_at_most) = owner(&mut TokenStore::new(&mut core), request, known)?;
         let terms = TtlTerms {
             usual: lease.ttl.as_secs(),
             max: lease.max_ttl.as_secs(),
@@ -279,9 +279,17 @@ impl Pipeline {
     }
 }
 
+/// All that a lease needs of its token, which may have been renewed or used since.
+pub(super) fn owner_lives(txn: &mut Txn, request: &Request, known: &Known) -> Result<bool, Error> {
+    match owner(txn, request, known) {
+        Err(Error::Denied) => Ok(false),
+        found => found.map(|_| true),
+    }
+}
+
 /// The token whose end is to end the lease, and the time that a batch token leaves it.
 fn owner(
-    tokens: &mut TokenStore<'_, '_>,
+    txn: &mut Txn,
     request: &Request,
     known: &Known,
 ) -> Result<(String, Option<Timestamp>), Error> {
@@ -290,8 +298,9 @@ fn owner(
     }
     let token = request.token.as_ref().filter(|_| known.caller.is_some());
     let token = token.ok_or_else(|| Error::internal("a lease needs a token that ends it"))?;
-    let now = tokens.now();
-    let (name, entry) = tokens.lookup(token, now)?.ok_or(Error::Denied)?;
+    let now = txn.now();
+    let (name, entry) =
+        TokenStore::new(&mut txn.core()).lookup(token, now)?.ok_or(Error::Denied)?;
     match entry.token_type {
         TokenType::Batch => Ok((home::below(&name, &entry.parent), entry.expires)),
         TokenType::Service => Ok((name, None)),

@@ -6,7 +6,10 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use tokio::time::Instant;
+
 use super::errors::guarded;
+use super::lease::owner_lives;
 use super::once::Step;
 use super::revocation::{ACT_TIME_MAX, deadline};
 use super::{Commit, Known, NOTHING, Pipeline};
@@ -190,7 +193,7 @@ impl Pipeline {
     }
 
     /// As `commit`, of what was done outside and is not done again: whoever made a directory
-    /// meanwhile, or took the last record out of one, is no reason to undo it.
+    /// meanwhile, or took the last record out of one, is no reason to undo it; nor is a token that was renewed or used.
     pub(super) async fn commit_act(
         &self,
         mut txn: Txn,
@@ -198,16 +201,20 @@ impl Pipeline {
         known: &Known,
         outcome: &Result<Reply, Error>,
     ) -> Result<Commit, Error> {
-        let mut tries = 0;
+        let (mut tries, mut place) = (0, None);
+        let queues_until = Instant::now() + QUEUED_MAX;
         loop {
             tries += 1;
             let work = txn.work();
             let committed = self.commit(txn, request, known, (Step::Result, Some(outcome))).await?;
-            if !matches!(committed, Commit::Conflict(..)) || tries == COMMITS_MAX {
-                return Ok(committed);
+            match committed {
+                Commit::Conflict(contested, mode) if tries < COMMITS_MAX => {
+                    place = self.queues.lock_next(place, contested, mode, queues_until).await;
+                }
+                _ => return Ok(committed),
             }
             txn = self.begin_again(known).await?;
-            if !txn.take_over(work)? {
+            if !txn.take_over(work, |txn| owner_lives(txn, request, known))? {
                 return Ok(committed);
             }
         }
@@ -330,6 +337,9 @@ pub(super) fn outrun() -> Error {
 /// Clocks may differ by this much, and a process be held up, before an act that is under way is
 /// settled under it.
 const GRACE: Duration = Duration::from_secs(30);
+
+/// Then an outcome tries without its turn: well within [`GRACE`].
+const QUEUED_MAX: Duration = Duration::from_secs(5);
 
 /// Of one outcome.
 const COMMITS_MAX: usize = 16;

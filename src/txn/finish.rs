@@ -1,6 +1,7 @@
 //! What turns a transaction into a batch: the markers that make directories visible in the one
 //! above, and the conditions under which they may come and go.
 
+use std::collections::btree_map::Entry;
 use std::collections::{BTreeMap, BTreeSet};
 
 use bytes::Bytes;
@@ -32,6 +33,8 @@ pub struct Batch {
 pub struct Work {
     /// Revisions seen: what must still hold when the batch is applied.
     pub(super) reads: BTreeMap<Key, Revision>,
+    /// Those of `reads` that nothing relies on but [`Txn::check`].
+    pub(super) only_checked: BTreeSet<Key>,
     /// See [`super::Scope::get_below`].
     pub(super) below: BTreeMap<Key, u64>,
     pub(super) directories: BTreeMap<String, Revision>,
@@ -44,11 +47,26 @@ pub struct Work {
 }
 
 impl Txn {
+    /// Runs what writes nothing, and need only come out the same: [`Self::take_over`] has it run again
+    /// instead of comparing the records that it has read. For all else they are noted as any are.
+    pub fn check<T>(&mut self, check: impl FnOnce(&mut Self) -> T) -> T {
+        let before = std::mem::take(&mut self.work.reads);
+        let outcome = check(self);
+        for (key, seen) in std::mem::replace(&mut self.work.reads, before) {
+            if let Entry::Vacant(unread) = self.work.reads.entry(key) {
+                self.work.only_checked.insert(unread.key().clone());
+                unread.insert(seen);
+            }
+        }
+        outcome
+    }
+
     /// For another try at its commit.
     pub fn work(&self) -> Work {
         let kept = self.work.kept.iter().chain(&self.writes);
         Work {
             reads: self.work.reads.clone(),
+            only_checked: self.work.only_checked.clone(),
             below: self.work.below.clone(),
             directories: self.work.directories.clone(),
             system_reads: self.work.system_reads.clone(),
@@ -61,12 +79,21 @@ impl Txn {
     /// Takes over what a transaction has done whose batch was refused. False where something that
     /// it relies on has changed. What else may have been in its way are the markers of directories
     /// that others have made or emptied, and those are looked up anew; and numbers that have grown
-    /// and are still below their bound.
+    /// and are still below their bound. `holds` tells whether what it has [checked](Self::check) still does.
     ///
     /// # Errors
-    /// Where the store cannot be read.
-    pub fn take_over(&mut self, work: Work) -> Result<bool, Error> {
+    /// Where the store cannot be read, and those of `holds`.
+    pub fn take_over(
+        &mut self,
+        work: Work,
+        holds: impl FnOnce(&mut Self) -> Result<bool, Error>,
+    ) -> Result<bool, Error> {
         self.work = work;
+        let checked = std::mem::take(&mut self.work.only_checked);
+        self.work.reads.retain(|key, _| !checked.contains(key));
+        if !checked.is_empty() && !self.check(holds)? {
+            return Ok(false);
+        }
         // One that the transaction itself has raised must be as it was read.
         let is_read = |key: &Key| !self.work.kept.contains_key(key);
         for (key, bound) in self.work.below.iter().filter(|(key, _)| is_read(key)) {

@@ -415,6 +415,7 @@ impl Txn {
     /// The first revision seen counts: what was decided by it must not pass for decided by a
     /// later one, because the record was read again.
     fn note(&mut self, key: Key, revision: Revision) {
+        self.work.only_checked.remove(&key);
         self.work.reads.entry(key).or_insert(revision);
     }
 

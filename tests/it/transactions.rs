@@ -505,3 +505,22 @@ fn record_that_is_read_twice_is_checked_as_it_was_seen_first() {
         assert!(matches!(applied, Applied::Conflict(Contested::Record(_), _)), "{applied:?}");
     }
 }
+
+#[test]
+fn record_that_was_checked_may_change_only_where_nothing_else_has_read_it() {
+    let server = Server::new();
+    let begin = || {
+        let point = server.block_on(server.log.begin()).unwrap();
+        server.pipeline.barrier.begin(point, START).unwrap()
+    };
+    let read = |txn: &mut strongroom::txn::Txn| txn.scope("test/").get::<u32>("a").map(|_| true);
+    for steps in [&["check"][..], &["read", "check"], &["check", "read"]] {
+        let mut txn = begin();
+        for step in steps {
+            if *step == "check" { txn.check(read) } else { read(&mut txn) }.unwrap();
+        }
+        server.change("test/", |scope| scope.put("a", &1).unwrap());
+        assert!(txn.is_outdated().unwrap());
+        assert_eq!(begin().take_over(txn.work(), read).unwrap(), steps == ["check"], "{steps:?}");
+    }
+}

@@ -9,7 +9,7 @@ use strongroom::request::{Error, Operation};
 use super::backend::engine;
 use super::*;
 use crate::harness::Server;
-use crate::token::refusal;
+use crate::token::{create, create_as, refusal};
 
 fn server() -> (Server, Arc<Backend>) {
     let backend = Arc::new(Backend::default());
@@ -42,6 +42,37 @@ fn an_act_is_written_down_before_and_taken_away_with_its_lease() {
     assert_eq!((server.entries() - before, intents(&server)), (2, 0));
     work(&server);
     assert_eq!(backend.users(), ["app-1"]);
+}
+
+#[test]
+fn an_act_stands_as_long_as_its_token_lives_whatever_else_happens_to_that() {
+    for (rivals, stands) in [
+        (&[("own", "renew")][..], true),
+        (&[("own", "lookup"), ("parent", "renew")], true),
+        (&[("own", "renew"), ("own", "revoke")], false),
+        (&[("own", "renew"), ("parent", "revoke")], false),
+    ] {
+        let (server, backend) = server();
+        let parent = create(&server, &json!({"ttl": "2h"}));
+        let own = create_as(&server, &parent, &json!({"ttl": "1h", "num_uses": 9}));
+        let own = own.unwrap().client_token;
+        let start = |(whose, what): &(&str, &str)| {
+            let token = if *whose == "own" { &own } else { &parent };
+            let path = format!("auth/token/{what}-self");
+            Box::pin(server.start(Operation::Update, &path, &Value::Null, token))
+        };
+        let left = Arc::new(std::sync::Mutex::new(rivals.iter().map(start).collect::<Vec<_>>()));
+        let (times, next) = (rivals.len(), left.clone());
+        let event = move |_| drop(next.lock().unwrap().remove(0).now_or_never().unwrap().unwrap());
+        server.log.before_next_proposal(move |log| before_each(log, times, Arc::new(event)));
+        let outcome = issue_as(&server, &own, "db/creds/app");
+        assert_eq!((outcome.is_ok(), left.lock().unwrap().len()), (stands, 0), "{rivals:?}");
+        work(&server);
+        assert_eq!(backend.users().len(), usize::from(stands), "{rivals:?}");
+        server.write("auth/token/revoke", &json!({"token": own})).unwrap();
+        work(&server);
+        assert!(backend.users().is_empty(), "{rivals:?}: the lease ends with its token");
+    }
 }
 
 #[test]
