@@ -4,7 +4,7 @@ use std::cell::RefCell;
 use std::sync::Arc;
 use std::time::Duration;
 
-use tokio::time::{Instant, sleep};
+use tokio::time::{Instant, sleep, timeout};
 
 use super::Effect;
 use super::scene::{Scene, revive};
@@ -136,8 +136,9 @@ pub(super) async fn full(scene: &mut Scene<'_>) -> Result<Effect, String> {
     let heal = async || {
         for node in &victims {
             disk(node)?.make_room()?;
-            // It may have ended, where it had to write.
-            if node.has_ended().await {
+            // It may have ended, where it had to write; or be about to.
+            let ends = node.until("to end", async || Ok(node.has_ended().await));
+            if let Ok(Ok(())) = timeout(ENDING_MAX, ends).await {
                 node.kill().await?;
                 revive(cluster, &victims).await?;
             }
@@ -150,3 +151,6 @@ pub(super) async fn full(scene: &mut Scene<'_>) -> Result<Effect, String> {
 fn disk(node: &Node) -> Result<&Disk, String> {
     node.disk.as_ref().ok_or_else(|| format!("{} has no disk of its own", node.name))
 }
+
+/// From a write that fails to the end of the process: some 50 ms where the machine is not busy.
+const ENDING_MAX: Duration = Duration::from_secs(3);
