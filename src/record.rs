@@ -5,6 +5,7 @@ mod batch;
 mod changes;
 mod feature_level;
 mod numbers;
+mod pinned;
 mod request_id;
 mod restore;
 mod view;
@@ -16,6 +17,7 @@ pub use feature_level::{
     encode_feature_level, feature_level,
 };
 pub use numbers::NumberSet;
+pub use pinned::{Changing, Pins, pinned};
 pub use request_id::{ENCODED_BYTES as REQUEST_ID_BYTES, Numbers, OriginId, Remembered, RequestId};
 pub use restore::{Restore, RestoreId, RestoreStep, Staged};
 pub use view::{Directory, Listed, Part, Record, SystemKey, View, ViewError, VisitRecord};

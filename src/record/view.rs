@@ -1,9 +1,9 @@
-use std::ops::ControlFlow;
+use std::ops::{Bound, ControlFlow};
 
 use bytes::Bytes;
 
 use super::{
-    Changes, Ciphertext, Remembered, RequestId, Revision, Staged, StoredDirectory, StoredKey,
+    Changes, Ciphertext, Pins, Remembered, RequestId, Revision, Staged, StoredDirectory, StoredKey,
 };
 use crate::clock::Timestamp;
 
@@ -78,6 +78,21 @@ pub struct Part {
 
 impl Part {
     pub const ALL: Self = Self { after: None, records_max: usize::MAX };
+
+    /// Between which stored keys it is.
+    pub fn range(&self, directory: &StoredDirectory) -> (Bound<StoredKey>, Bound<StoredKey>) {
+        let [mut first, mut last] = [[0; 32], [u8::MAX; 32]];
+        for bound in [&mut first, &mut last] {
+            bound.split_at_mut(16).0.copy_from_slice(&directory.0);
+        }
+        let [first, last] = [StoredKey(first), StoredKey(last)];
+        let first = match self.after {
+            // One that is beyond the directory leaves nothing; a range may not end before it begins.
+            Some(after) if after >= first => Bound::Excluded(after.min(last)),
+            _ => Bound::Included(first),
+        };
+        (first, Bound::Included(last))
+    }
 }
 
 /// A record as [`View::list`] shows it.
@@ -92,7 +107,7 @@ pub struct Listed<'a> {
 pub type VisitRecord<'a> = dyn FnMut(StoredKey, Listed<'_>) -> ControlFlow<()> + 'a;
 
 /// The replicated state, as far as this node has applied it. Every call sees the newest: a caller
-/// that needs one point notes revisions and checks them again.
+/// that needs one point notes revisions and checks them again, and one that keeps losing so asks for [`super::pinned`].
 pub trait View: Send + Sync {
     /// # Errors
     /// Where the store cannot be read.
@@ -146,6 +161,11 @@ pub trait View: Send + Sync {
 
     /// What tells whether a record has changed, where that is known.
     fn changes(&self) -> Option<&Changes> {
+        None
+    }
+
+    /// What [`super::pinned`] needs, where the state keeps them.
+    fn pins(&self) -> Option<&Pins> {
         None
     }
 }

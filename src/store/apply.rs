@@ -10,9 +10,9 @@ use bytes::Bytes;
 
 use crate::clock::Timestamp;
 use crate::record::{
-    Applied, Ciphertext, Contested, Directory, Leadership, LockMode, Record, Remembered, RequestId,
-    Restore, RestoreStep, Revision, SealedBatch, Staged, StoredDirectory, StoredKey, SystemKey,
-    View, ViewError,
+    Applied, Changing, Ciphertext, Contested, Directory, Leadership, LockMode, Pins, Record,
+    Remembered, RequestId, Restore, RestoreStep, Revision, SealedBatch, Staged, StoredDirectory,
+    StoredKey, SystemKey, View, ViewError,
 };
 
 /// What a committed entry changes; empty but for the time where it was refused.
@@ -31,6 +31,13 @@ pub struct Effects {
     pub replaces: bool,
     /// The state's new time: never earlier than before.
     pub time: Timestamp,
+}
+
+impl Effects {
+    /// Before they are merged into `state`, whose pins these are.
+    pub(super) fn preserve<'p>(&self, state: &dyn View, pins: &'p Pins) -> Changing<'p> {
+        pins.preserve(state, self.records.keys(), self.directories.keys(), self.system.keys())
+    }
 }
 
 /// One stored part of what is staged.

@@ -5,10 +5,9 @@ use bytes::Bytes;
 
 use super::apply::{Effects, apply};
 use super::requests::Requests;
-use super::state::listed_range;
 use crate::clock::Timestamp;
 use crate::record::{
-    Applied, Changes, Directory, Leadership, Part, Record, Remembered, RequestId, Revision,
+    Applied, Changes, Directory, Leadership, Part, Pins, Record, Remembered, RequestId, Revision,
     SealedBatch, Staged, StoredDirectory, StoredKey, SystemKey, View, ViewError, VisitRecord,
 };
 
@@ -17,6 +16,7 @@ use crate::record::{
 pub struct MemoryState {
     tables: RwLock<Tables>,
     changes: Changes,
+    pins: Pins,
 }
 
 /// All of it, as one value: a snapshot.
@@ -49,6 +49,7 @@ impl MemoryState {
             self.write().requests.close(lapsed);
         }
         let (applied, effects) = apply(self, index, leadership, batch)?;
+        let _changing = effects.preserve(self, &self.pins);
         let mut tables = self.write();
         self.changes.note(index, effects.records.keys(), effects.directories.keys());
         tables.merge(effects);
@@ -64,6 +65,7 @@ impl MemoryState {
     /// Takes over what [`Self::tables`] gave elsewhere, once the entries up to `applied` had taken
     /// effect.
     pub fn replace(&self, tables: Tables, applied: u64) {
+        let _changing = self.pins.lapse();
         let mut own = self.write();
         *own = tables;
         self.changes.replace(applied);
@@ -103,7 +105,7 @@ impl View for MemoryState {
     ) -> Result<Directory, ViewError> {
         let tables = self.read();
         let state = tables.directories.get(directory).copied().unwrap_or(Directory::ABSENT);
-        let range = tables.records.range(listed_range(directory, &part)).take(part.records_max);
+        let range = tables.records.range(part.range(directory)).take(part.records_max);
         // Values are shared, and nobody waits for the visitor.
         let records: Vec<_> = range.map(|(key, record)| (*key, record.clone())).collect();
         drop(tables);
@@ -134,6 +136,10 @@ impl View for MemoryState {
 
     fn changes(&self) -> Option<&Changes> {
         Some(&self.changes)
+    }
+
+    fn pins(&self) -> Option<&Pins> {
+        Some(&self.pins)
     }
 }
 

@@ -21,7 +21,6 @@ mod worker;
 
 pub use place::Kind;
 pub use snapshot::{SnapshotInfo, inspect, verify};
-pub(super) use table::listed_range;
 pub use walk::{SnapshotItem, walk};
 
 use std::path::Path;
@@ -37,7 +36,9 @@ use self::worker::{Control, Worker};
 use super::apply::{Effects, apply};
 use super::{EntryId, Error, Watermark};
 use crate::clock::Timestamp;
-use crate::record::{Applied, Changes, Leadership, RestoreStep, SealedBatch, SystemKey, ViewError};
+use crate::record::{
+    Applied, Changes, Leadership, Pins, RestoreStep, SealedBatch, SystemKey, ViewError,
+};
 
 /// Told of each entry up to which the state would survive a power cut without the log: the log
 /// may be purged so far. Called on any of the state's threads; may not call the state.
@@ -102,6 +103,7 @@ impl State {
             flushed,
             on_durable,
             changes: Changes::new(mark.applied.map_or(0, |applied| applied.index)),
+            pins: Pins::default(),
             overlay: RwLock::new(Overlay::open(checkpoint, mark)?),
             applier: Mutex::new(()),
             committer: Mutex::new(()),
@@ -308,7 +310,7 @@ impl State {
 
 /// The state without its thread.
 ///
-/// Locks are taken in the order of the fields: `applier`, `committer`, `control`, `overlay`.
+/// Locks are taken in the order of the fields: `applier`, `committer`, `control`, `pins`, `overlay`.
 struct Shared {
     options: Options,
     place: Place,
@@ -320,6 +322,7 @@ struct Shared {
     committer: Mutex<()>,
     control: Mutex<Control>,
     changed: Condvar,
+    pins: Pins,
     overlay: RwLock<Overlay>,
     changes: Changes,
     /// As `control.failure`, for those who do not want to wait for its lock.
@@ -394,6 +397,7 @@ impl Shared {
     ) -> Result<(), Error> {
         let overlay = Overlay::open(checkpoint, mark)?;
         let old = {
+            let _changing = self.pins.lapse();
             let mut current = self.write();
             let old = std::mem::replace(&mut *current, overlay);
             self.changes.replace(applied.index);
@@ -408,6 +412,7 @@ impl Shared {
     }
 
     fn merge(&self, id: EntryId, effects: Effects) {
+        let _changing = effects.preserve(self, &self.pins);
         let mut overlay = self.write();
         self.changes.note(id.index, effects.records.keys(), effects.directories.keys());
         overlay.merge(id, effects);

@@ -10,8 +10,8 @@ use super::checkpoint::RawRange;
 use super::overlay::Layer;
 use crate::clock::Timestamp;
 use crate::record::{
-    Ciphertext, Directory, Listed, Part, Record, RestoreId, Revision, Staged, StoredDirectory,
-    StoredKey, SystemKey, VisitRecord,
+    Ciphertext, Directory, Listed, Record, RestoreId, Revision, Staged, StoredDirectory, StoredKey,
+    SystemKey, VisitRecord,
 };
 use crate::store::Error;
 use crate::store::apply::StagedPart;
@@ -237,24 +237,6 @@ impl RawKey {
     pub(super) fn as_slice(&self) -> &[u8] {
         self.bytes.get(..usize::from(self.length)).unwrap_or(&self.bytes)
     }
-}
-
-/// Between which stored keys the wanted part of a directory is.
-pub(in crate::store) fn listed_range(
-    directory: &StoredDirectory,
-    part: &Part,
-) -> (Bound<StoredKey>, Bound<StoredKey>) {
-    let [mut first, mut last] = [[0; 32], [u8::MAX; 32]];
-    for bound in [&mut first, &mut last] {
-        bound.split_at_mut(16).0.copy_from_slice(&directory.0);
-    }
-    let [first, last] = [StoredKey(first), StoredKey(last)];
-    let first = match part.after {
-        // One that is beyond the directory leaves nothing; a range may not end before it begins.
-        Some(after) if after >= first => Bound::Excluded(after.min(last)),
-        _ => Bound::Included(first),
-    };
-    (first, Bound::Included(last))
 }
 
 /// About what the effects take of memory, where they replace nothing.

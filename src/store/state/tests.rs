@@ -1,4 +1,5 @@
 mod agreement;
+mod pins;
 mod replaced;
 mod restore;
 mod snapshots;

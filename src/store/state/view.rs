@@ -7,11 +7,11 @@ use sha2::{Digest as _, Sha256};
 
 use super::checkpoint::Point;
 use super::overlay::{ChangedRecords, StoredRange, decode};
-use super::table::{Directories, RawKey, Records, Stage, System, TABLES, Table, listed_range};
+use super::table::{Directories, RawKey, Records, Stage, System, TABLES, Table};
 use super::{Shared, State, unreadable};
 use crate::clock::Timestamp;
 use crate::record::{
-    Changes, Directory, Listed, Part, Record, Remembered, RequestId, Revision, Staged,
+    Changes, Directory, Listed, Part, Pins, Record, Remembered, RequestId, Revision, Staged,
     StoredDirectory, StoredKey, SystemKey, View, ViewError, VisitRecord,
 };
 use crate::store::Error;
@@ -57,6 +57,10 @@ impl View for State {
     fn changes(&self) -> Option<&Changes> {
         self.0.shared.changes()
     }
+
+    fn pins(&self) -> Option<&Pins> {
+        Some(&self.0.shared.pins)
+    }
 }
 
 impl View for Shared {
@@ -70,7 +74,7 @@ impl View for Shared {
         part: Part,
         visit: &mut VisitRecord<'_>,
     ) -> Result<Directory, ViewError> {
-        let range = listed_range(directory, &part);
+        let range = part.range(directory);
         // While the lock is held the layers stand still, and a layer is dropped only under it,
         // after its commit: layers and point together are one point.
         let overlay = self.read();

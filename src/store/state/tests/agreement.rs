@@ -132,7 +132,7 @@ fn replay(state: &State, entries: &[(Entry, Option<Applied>)], case: &str) {
     assert_eq!(state.membership(), newest, "{case}");
 }
 
-fn random_batch(dice: &mut Dice, memory: &MemoryState) -> SealedBatch {
+pub(super) fn random_batch(dice: &mut Dice, memory: &MemoryState) -> SealedBatch {
     let mut made = batch(Vec::new());
     made.header.time = Timestamp(1000 + dice.below(1000));
     let random_key = |dice: &mut Dice| key(dice.below(4) as u8, dice.below(6) as u8);
@@ -179,7 +179,7 @@ fn random_batch(dice: &mut Dice, memory: &MemoryState) -> SealedBatch {
     made
 }
 
-fn compare(state: &State, memory: &MemoryState, case: &str) {
+pub(super) fn compare_records(state: &dyn View, memory: &MemoryState, case: &str) {
     for directory in 0..4 {
         let stored = key(directory, 0).directory();
         let all = listed(memory, &stored, Part::ALL);
@@ -201,6 +201,10 @@ fn compare(state: &State, memory: &MemoryState, case: &str) {
     for key in SystemKey::ALL {
         assert_eq!(state.system(key).unwrap(), memory.system(key).unwrap(), "{case}: {key:?}");
     }
+}
+
+fn compare(state: &State, memory: &MemoryState, case: &str) {
+    compare_records(state, memory, case);
     assert_eq!(state.time().unwrap(), memory.time().unwrap(), "{case}");
     let time = memory.time().unwrap();
     for number in (0..1030).step_by(7) {
