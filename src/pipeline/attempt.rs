@@ -41,7 +41,7 @@ impl Pipeline {
         let target = target.as_ref();
         known.mount = target.map(|target| target.entry.clone());
         self.admit(&mut txn, request, known, target).await?;
-        known.is_login = target.and_then(|target| target.found).is_some_and(|found| found.login);
+        known.classify(request.operation, target);
         let begun = Instant::now();
         let verdict = self.authorize(&mut txn, request, known, target).await?;
         self.measured.check(begun.elapsed());

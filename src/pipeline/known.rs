@@ -10,6 +10,7 @@ use crate::mount::MountEntry;
 use crate::namespace::{Namespace, ROOT_PLACE, Resolved};
 use crate::record::View;
 use crate::request::{Answers, Caller, Operation, Request};
+use crate::router::Target;
 use crate::txn::Afterwards;
 
 /// Audit is told of it on both sides.
@@ -21,6 +22,10 @@ pub(super) struct Known {
     pub(super) policies: Option<PolicyResults>,
     pub(super) devices: Devices,
     pub(super) is_login: bool,
+    /// A read or a list that is no login and does not act outside.
+    pub(super) is_query: bool,
+    /// A query that has lost once: it reads one point of the state, see [`crate::record::pinned`].
+    pub(super) is_pinned: bool,
     pub(super) audited: bool,
     /// It had taken effect before.
     pub(super) is_repeated: bool,
@@ -91,6 +96,14 @@ impl Known {
         });
         self.namespace = Some(namespace);
         self.placed.clone()
+    }
+
+    /// Notes what kind of request it is, by its route.
+    pub(super) fn classify(&mut self, operation: Operation, target: Option<&Target>) {
+        let found = target.and_then(|target| target.found);
+        self.is_login = found.is_some_and(|found| found.login);
+        self.is_query = (operation == Operation::Read || operation.lists())
+            && found.is_some_and(|found| !found.login && !found.acts(operation));
     }
 
     /// The namespace's part of every key.

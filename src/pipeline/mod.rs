@@ -196,6 +196,7 @@ impl Pipeline {
                 Ok(Attempt::Done(outcome)) => break *outcome,
                 Ok(Attempt::Conflict(contested, mode)) => {
                     self.measured.conflict();
+                    known.is_pinned = known.is_query;
                     let place = known.waits.place.take();
                     match self.queues.lock_next(place, contested, mode, deadline).await {
                         Some(joined) => known.waits.place = Some(joined),
@@ -307,10 +308,15 @@ impl Pipeline {
             let help = target.mount.help(&target.path).ok_or(Error::UnsupportedPath)?;
             return Reply::bare(&serde_json::json!({ "help": help, "see_also": null }));
         }
+        let noted = (known.is_pinned && known.is_query).then(|| Box::new(txn.noted()));
         let outcome = match self.run_in_past(txn, request, known, target).await {
             Some(outcome) => outcome,
             None => self.run_handler(txn, request, known, target).await,
         };
+        // The entry that wraps the answer, or counts a use of the token, would lose as the query has.
+        if let Some(noted) = noted {
+            txn.release_since(*noted)?;
+        }
         if target.found.is_some_and(|found| found.needs == Needs::Nothing) {
             return outcome;
         }

@@ -17,7 +17,7 @@ use super::{Attempt, Commit, Known, Pipeline, log_error};
 use crate::audit::Side;
 use crate::barrier::{Repeat, Response};
 use crate::clock::Timestamp;
-use crate::record::{Contested, NumberSet, Numbers, OriginId, Remembered, RequestId, View};
+use crate::record::{Contested, NumberSet, Numbers, OriginId, Remembered, RequestId, View, pinned};
 use crate::request::wire::{decode_outcome, encode_outcome};
 use crate::request::{Error, Reply, Request, json};
 use crate::secret::Secret;
@@ -141,7 +141,7 @@ impl Pipeline {
         if self.barrier.is_sealed() {
             return Err(Error::Sealed);
         }
-        let point = self.first_point(request, &mut known.confirmation).await?;
+        let mut point = self.first_point(request, &mut known.confirmation).await?;
         if *known.term.get_or_insert(point.leadership.term) != point.leadership.term {
             return Err(Error::NotActive);
         }
@@ -149,6 +149,10 @@ impl Pipeline {
             return Ok(Begun::Before(Box::new(outcome)));
         }
         known.view = Some(point.view.clone());
+        // A query has found out by now that this node leads, or how far the log is.
+        if known.is_pinned {
+            point.view = pinned(point.view);
+        }
         let txn = self.barrier.begin(point, self.clock.now())?;
         Ok(Begun::Fresh(Box::new(txn)))
     }

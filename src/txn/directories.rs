@@ -92,7 +92,9 @@ impl Txn {
         if revision == Revision::ABSENT {
             return Ok(EMPTY.clone());
         }
-        let known = self.cache.listing(cached_as).unwrap_or_else(|| EMPTY.clone());
+        // One of a later point, as a pinned view may find, does not tell what has changed.
+        let known = self.cache.listing(cached_as).filter(|known| known.revision() <= revision);
+        let known = known.unwrap_or_else(|| EMPTY.clone());
         if known.revision() == revision {
             return Ok(known);
         }

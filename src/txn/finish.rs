@@ -46,7 +46,30 @@ pub struct Work {
     pub(super) demanded: bool,
 }
 
+/// What a transaction had read at some time.
+pub struct Noted {
+    reads: BTreeMap<Key, Revision>,
+    directories: BTreeMap<String, Revision>,
+}
+
 impl Txn {
+    /// For [`Self::release_since`].
+    pub fn noted(&self) -> Noted {
+        Noted { reads: self.work.reads.clone(), directories: self.work.directories.clone() }
+    }
+
+    /// What was read since may change before the commit: it was for an answer alone. Does nothing where it is not of one
+    /// state, or where anything was written since [`Self::keep`].
+    ///
+    /// # Errors
+    /// Where the store cannot be read.
+    pub fn release_since(&mut self, noted: Noted) -> Result<(), Error> {
+        if self.writes.is_empty() && self.work.system_writes.is_empty() && !self.is_outdated()? {
+            (self.work.reads, self.work.directories) = (noted.reads, noted.directories);
+        }
+        Ok(())
+    }
+
     /// Runs what writes nothing, and need only come out the same: [`Self::take_over`] has it run again
     /// instead of comparing the records that it has read. For all else they are noted as any are.
     pub fn check<T>(&mut self, check: impl FnOnce(&mut Self) -> T) -> T {

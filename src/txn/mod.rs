@@ -12,7 +12,7 @@ mod scope;
 
 pub use afterwards::Afterwards;
 pub use cache::RecordCache;
-pub use finish::{Batch, Work};
+pub use finish::{Batch, Noted, Work};
 pub use listing::{Listing, Successor};
 pub use scope::{Page, Scope, check_path, is_default, place_of};
 

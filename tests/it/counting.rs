@@ -1,13 +1,14 @@
 //! A state that counts what is asked of it.
 
-use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
+use std::sync::{Arc, Mutex};
 
 use bytes::Bytes;
+use futures_util::FutureExt as _;
 use strongroom::clock::Timestamp;
 use strongroom::log::{BoxFuture, LogError, MemoryLog, Point, ReplicatedLog};
 use strongroom::record::{
-    Applied, Directory, Listed, Part, Record, Remembered, RequestId, Revision, Staged,
+    Applied, Directory, Listed, Part, Pins, Record, Remembered, RequestId, Revision, Staged,
     StoredDirectory, StoredKey, SystemKey, View, ViewError, VisitRecord,
 };
 
@@ -19,6 +20,8 @@ pub(crate) struct Counts {
     pub(crate) listed: AtomicUsize,
     /// Records that were looked up, and those of directories whose values were taken.
     pub(crate) read: AtomicUsize,
+    /// One of them happens each time a directory has been listed.
+    pub(crate) after_lists: Mutex<Vec<BoxFuture<'static, ()>>>,
 }
 
 impl Counts {
@@ -65,14 +68,21 @@ impl View for CountingView {
         part: Part,
         visit: &mut VisitRecord<'_>,
     ) -> Result<Directory, ViewError> {
-        self.view.list(directory, part, &mut |key, record| {
+        let listed = self.view.list(directory, part, &mut |key, record| {
             self.counts.listed.fetch_add(1, Ordering::Relaxed);
             let value = &|| {
                 self.counts.read.fetch_add(1, Ordering::Relaxed);
                 (record.value)()
             };
             visit(key, Listed { revision: record.revision, value })
-        })
+        });
+        // Not after the lists of an event itself.
+        if let Ok(mut events) = self.counts.after_lists.try_lock()
+            && let Some(event) = events.pop()
+        {
+            tokio::task::unconstrained(event).now_or_never().unwrap();
+        }
+        listed
     }
 
     fn directory(&self, directory: &StoredDirectory) -> Result<Directory, ViewError> {
@@ -93,5 +103,9 @@ impl View for CountingView {
 
     fn time(&self) -> Result<Timestamp, ViewError> {
         self.view.time()
+    }
+
+    fn pins(&self) -> Option<&Pins> {
+        self.view.pins()
     }
 }

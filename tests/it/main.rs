@@ -9,6 +9,7 @@
 
 mod api;
 mod bad_input;
+mod busy;
 mod cli;
 mod cluster;
 mod config;

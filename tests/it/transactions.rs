@@ -524,3 +524,41 @@ fn record_that_was_checked_may_change_only_where_nothing_else_has_read_it() {
         assert_eq!(begin().take_over(txn.work(), read).unwrap(), steps == ["check"], "{steps:?}");
     }
 }
+
+#[test]
+fn what_was_read_is_released_only_where_it_is_of_one_state_and_nothing_was_written() {
+    let server = Server::new();
+    let change = || server.change("test/", |scope| scope.put("a", &1).unwrap());
+    for case in ["read", "torn", "written"] {
+        let point = server.block_on(server.log.begin()).unwrap();
+        let mut txn = server.pipeline.barrier.begin(point, START).unwrap();
+        let noted = txn.noted();
+        txn.scope("test/").exists("a").unwrap();
+        match case {
+            "torn" => change(),
+            "written" => txn.scope("test/").put("b", &1).unwrap(),
+            _ => {}
+        }
+        txn.release_since(noted).unwrap();
+        change();
+        assert_eq!(txn.is_outdated().unwrap(), case != "read", "{case}");
+    }
+}
+
+#[test]
+fn a_pinned_transaction_takes_no_label_from_a_later_one() {
+    let server = Server::new();
+    let find = |point, label| {
+        let mut txn = server.pipeline.barrier.begin(point, START).unwrap();
+        txn.scope("test/").name_by_label("", label, |label: String| label).unwrap()
+    };
+    server.change("test/", |scope| scope.put("a", &"old").unwrap());
+    let newest = server.block_on(server.log.begin()).unwrap();
+    let mut before = newest.clone();
+    before.view = strongroom::record::pinned(before.view);
+    server.change("test/", |scope| scope.delete("a").unwrap());
+    server.change("test/", |scope| scope.put("a", &"new").unwrap());
+    for (point, label) in [(&newest, "new"), (&before, "old"), (&newest, "new")] {
+        assert_eq!(find(point.clone(), label).as_deref(), Some("a"), "{label}");
+    }
+}
