@@ -170,7 +170,14 @@ impl Pipeline {
             txn.enter(place);
             TokenStore::new(&mut txn.core()).work_off_prefix(job)
         };
-        while self.internal(step).await? {}
+        loop {
+            match self.internal(step).await {
+                Ok(false) => break,
+                // The worker may be the first at every step.
+                Ok(true) | Err(Error::Conflict) => {}
+                Err(error) => return Err(error),
+            }
+        }
         let mounts = self.internal(|txn| {
             txn.enter(place);
             MountPlaces::new(&mut txn.core()).under(prefix)

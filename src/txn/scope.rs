@@ -361,6 +361,16 @@ impl<'t> Scope<'t> {
         self.txn.stored_names(&directory)
     }
 
+    /// Runs what only reads, and notes none of it: for a walk that looks for its work among much that others
+    /// keep changing. What it then acts on, it has to read again.
+    pub fn peek<R>(&mut self, look: impl FnOnce(&mut Self) -> R) -> R {
+        let reads = std::mem::take(&mut self.txn.work.reads);
+        let directories = std::mem::take(&mut self.txn.work.directories);
+        let found = look(self);
+        (self.txn.work.reads, self.txn.work.directories) = (reads, directories);
+        found
+    }
+
     /// The revision of a record, not noted: for caches that are checked by it.
     ///
     /// # Errors

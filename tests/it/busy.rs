@@ -1,14 +1,17 @@
 //! What takes long comes to an end though others write all the time.
 
-use std::sync::Arc;
+use std::sync::atomic::Ordering;
+use std::sync::{Arc, Mutex};
 
+use futures_util::FutureExt as _;
 use serde_json::{Value, json};
 use strongroom::request::{Error, Operation, Request};
 use strongroom::secret::Secret;
 
 use crate::counting::Counts;
 use crate::harness::{Server, data};
-use crate::token::create;
+use crate::lease::before_each;
+use crate::token::{auth, create, lives, work_off};
 
 /// More than anything here has tries.
 const RIVALS: usize = 100;
@@ -91,4 +94,62 @@ fn a_list_that_is_wrapped_and_takes_a_use_of_its_token_ends_too_unless_that_is_r
             assert_eq!(crate::token::lookup(&busy.server, &token)["num_uses"], 4);
         }
     }
+}
+
+#[test]
+fn a_prefix_is_revoked_and_tokens_are_tidied_while_tokens_are_made_or_renewed() {
+    for job in ["sys/leases/revoke-prefix/auth/token/create/bad", "auth/token/tidy"] {
+        for rival in ["auth/token/create", "auth/token/renew"] {
+            let server = Server::new();
+            server.write("auth/token/roles/bad", &json!({})).unwrap();
+            let terms = json!({"ttl": "1h", "no_parent": true});
+            let bad = auth(server.write("auth/token/create/bad", &json!({"ttl": "1h"})).unwrap());
+            let good = create(&server, &terms);
+            let params = if rival.ends_with("renew") { json!({"token": good}) } else { terms };
+            let left = before_entries(&server, rival, &params);
+            server.write(job, &Value::Null).unwrap();
+            work_off(&server);
+            assert_eq!(RIVALS - left(), 2, "{job}, {rival}: an entry files the job, one does it");
+            assert!(lives(&server, &good));
+            assert_eq!(lives(&server, &bad.client_token), job.ends_with("tidy"));
+        }
+    }
+}
+
+#[test]
+fn certificates_are_tidied_while_others_are_issued() {
+    let server = Server::new();
+    server.mount("pki/", "pki", &[]);
+    let name = json!({"common_name": "a.test", "key_type": "ec"});
+    server.write("pki/root/generate/internal", &name).unwrap();
+    let role = json!({"allow_any_name": true, "key_type": "ec", "ttl": "1h"});
+    server.write("pki/roles/any", &role).unwrap();
+    let left = before_entries(&server, "pki/issue/any", &name);
+    server.write("pki/tidy", &json!({"tidy_cert_store": true})).unwrap();
+    assert_eq!(RIVALS - left(), 1);
+}
+
+#[test]
+fn a_step_of_a_prefix_is_bounded_however_many_leases_it_passes_over() {
+    let Busy { server, counts } = Busy::new();
+    create(&server, &json!({"ttl": "1h"}));
+    server.change("root/core/lease/live/", |live| {
+        let mount = live.list("").unwrap().remove(0);
+        (0..20_000).for_each(|number| live.put(&format!("{mount}{number}"), &()).unwrap());
+    });
+    let before = server.entries();
+    counts.listed.store(0, Ordering::Relaxed);
+    server.write("sys/leases/revoke-prefix/auth/token/create/none", &Value::Null).unwrap();
+    assert_eq!(server.entries() - before, 3, "the mark, and two steps");
+    assert!((20_000..21_000).contains(&counts.listed.load(Ordering::Relaxed)));
+}
+
+/// This write comes before each of the next entries. Tells how many are left.
+fn before_entries(server: &Server, path: &str, params: &Value) -> impl Fn() -> usize + use<> {
+    let start = |_| Box::pin(server.start(Operation::Update, path, params, &server.root));
+    let left = Arc::new(Mutex::new((0..RIVALS).map(start).collect::<Vec<_>>()));
+    let next = left.clone();
+    let event = move |_| drop(next.lock().unwrap().remove(0).now_or_never().unwrap().unwrap());
+    before_each(&server.log, RIVALS, Arc::new(event));
+    move || left.lock().unwrap().len()
 }

@@ -63,13 +63,13 @@ impl TokenStore<'_, '_> {
                 self.scope.delete(&key)?;
                 return Ok(false);
             };
-            let page = LeaseStore::new(self.scope).page(
-                *state,
-                mount,
-                after.as_deref(),
-                STEP_LEASES_MAX,
-            )?;
-            budget.spend(1);
+            let list = |core: &mut Scope<'_>| {
+                LeaseStore::new(core).page(*state, mount, after.as_deref(), STEP_LEASES_MAX)
+            };
+            // Only new leases join those that live, and they may do so all the time.
+            let page =
+                if *state == State::Live { self.scope.peek(list) } else { list(self.scope) }?;
+            budget.spend(1 + page.names.len() / NAMES_AS_RECORD);
             let mut is_done = page.is_last;
             for file in page.names {
                 if !self.end_covered(&mark, *state, mount, &file, how, &mut budget)? {
@@ -103,23 +103,33 @@ impl TokenStore<'_, '_> {
         let Some((path, name)) = path_and_name(&id) else {
             return Ok(true);
         };
+        // By the path first: most that are looked at may be others.
+        if !mark.covers(path, mark.issued_until) {
+            return Ok(true);
+        }
+        let issued = |core: &mut Scope<'_>| -> Result<_, Error> {
+            Ok(match is_token_name(name) {
+                true => TokenStore::new(core).get(name)?.map(|entry| entry.created),
+                false => LeaseStore::new(core).get_in(state, mount, &id)?.map(|entry| entry.issued),
+            })
+        };
+        // What was issued later may be renewed or revoked meanwhile.
+        if self.scope.peek(issued)?.is_some_and(|issued| !mark.covers(path, issued)) {
+            budget.spend(1);
+            return Ok(true);
+        }
+        if !issued(self.scope)?.is_some_and(|issued| mark.covers(path, issued)) {
+            return Ok(true);
+        }
         if is_token_name(name) {
-            let issued = self.get(name)?.map(|entry| entry.created);
-            return match issued {
-                Some(issued) if mark.covers(path, issued) => self.remove_tree(name, budget),
-                Some(_) | None => Ok(true),
-            };
+            return self.remove_tree(name, budget);
         }
         let now = self.scope.now();
-        let mut leases = LeaseStore::new(self.scope);
-        // By the path first: most that are looked at may be others.
-        if mark.covers(path, mark.issued_until)
-            && let Some(entry) = leases.get_in(state, mount, &id)?
-            && mark.covers(path, entry.issued)
-        {
-            leases.end(mount, &id, now, force)?;
-            budget.spend(RECORDS_OF_LEASE);
-        }
+        LeaseStore::new(self.scope).end(mount, &id, now, force)?;
+        budget.spend(RECORDS_OF_LEASE);
         Ok(!budget.is_spent())
     }
 }
+
+/// So many that are only listed count as one record that is written: a step holds up its thread.
+const NAMES_AS_RECORD: usize = 8;

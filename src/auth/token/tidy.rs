@@ -1,13 +1,12 @@
 //! Repair of indices that point to nothing. Entry and indices are written and deleted together,
 //! so that none is to be expected; whoever restores half a store by hand is helped.
 
-use std::sync::Arc;
-
-use super::store::{TokenEntry, TokenStore, accessor_key};
+use super::store::{TokenStore, accessor_key};
 use crate::framework::{Call, NoParams, Route};
 use crate::job::{Job, JobKind};
 use crate::key::split_cohort;
 use crate::request::{Error, Reply};
+use crate::txn::Scope;
 
 pub(super) fn routes() -> Vec<Route> {
     vec![
@@ -34,16 +33,18 @@ impl TokenStore<'_, '_> {
     /// Where the store cannot be read.
     pub fn tidy(&mut self, after: &str) -> Result<Option<String>, Error> {
         let after = (!after.is_empty()).then_some(after);
-        let page = self.accessors_after(after, STEP_TOKENS_MAX)?;
+        let page = self
+            .scope
+            .peek(|core| TokenStore::new(core).accessors_after(after, STEP_TOKENS_MAX))?;
         let mut last = None;
         for accessor in page.names {
             let key = accessor_key(&accessor);
-            let name: Option<String> = self.scope.get(&key)?;
-            let entry: Option<Arc<TokenEntry>> = match &name {
-                Some(name) => self.get(name)?,
-                None => None,
+            let is_astray = |core: &mut Scope<'_>| -> Result<bool, Error> {
+                let Some(name) = core.get::<String>(&key)? else { return Ok(false) };
+                let entry = TokenStore::new(core).get(&name)?;
+                Ok(entry.is_none_or(|entry| entry.accessor != split_cohort(&accessor).0))
             };
-            if entry.is_none_or(|entry| entry.accessor != split_cohort(&accessor).0) {
+            if self.scope.peek(is_astray)? && is_astray(self.scope)? {
                 tracing::warn!("an accessor that led to no token is taken away");
                 self.scope.delete(&key)?;
             }

@@ -13,11 +13,12 @@ impl TokenStore<'_, '_> {
     /// Where the store cannot be read.
     pub fn tidy_leases(&mut self, after: Option<&str>) -> Result<Option<Option<String>>, Error> {
         let now = self.scope.now();
-        let page = LeaseStore::new(self.scope).tokens(after, STEP_TOKENS_MAX)?;
+        let page = self.scope.peek(|core| LeaseStore::new(core).tokens(after, STEP_TOKENS_MAX))?;
         let mut last = after.map(str::to_owned);
         for name in page.names {
             let token = name.trim_end_matches('/');
-            if self.get(token)?.is_none() {
+            let seen = self.scope.peek(|core| TokenStore::new(core).get(token))?;
+            if seen.is_none() && self.get(token)?.is_none() {
                 tracing::warn!("leases of a token that is gone are ended");
                 let mut leases = LeaseStore::new(self.scope);
                 let (_, is_all) = leases.end_of_token(token, now, STEP_LEASES_MAX)?;

@@ -213,7 +213,7 @@ fn step(call: &mut Call<'_>, plan: Plan) -> Result<Tidied, Error> {
     }
     if plan.cert_store {
         let after = std::mem::take(&mut state.after);
-        let page = call.storage.page(CERTIFICATES, some(&after), plan.step)?;
+        let page = call.storage.peek(|mount| mount.page(CERTIFICATES, some(&after), plan.step))?;
         for name in &page.names {
             let at = format!("{CERTIFICATES}/{name}");
             let record: Option<Stored> = call.storage.get(&at)?;

@@ -20,6 +20,7 @@ use strongroom::server::{end_leases_now, end_what_is_due};
 use strongroom::txn::{Scope, Txn};
 
 pub(crate) use backend::{Backend, Mode, engine as backend_engine};
+pub(crate) use outside::before_each;
 
 use crate::harness::Server;
 

@@ -230,7 +230,7 @@ fn an_act_is_undone_whose_lease_would_be_filed_where_nobody_looks() {
 }
 
 /// Before each of the next proposals but the event's own.
-fn before_each(log: &MemoryLog, times: usize, event: Arc<dyn Fn(usize) + Send + Sync>) {
+pub(crate) fn before_each(log: &MemoryLog, times: usize, event: Arc<dyn Fn(usize) + Send + Sync>) {
     if times == 0 {
         return;
     }
