@@ -12,7 +12,7 @@ use crate::auth::token::{TokenEntry, TokenStore, auth_of, home};
 use crate::clock::Timestamp;
 use crate::framework::{Context, Leased, Login, LoginTerms, Mount, TtlTerms};
 use crate::identity::IdentityStore;
-use crate::lease::{LeaseEntry, LeaseStore, MountPlaces, State};
+use crate::lease::{LeaseEntry, LeaseStore, MountPlaces, PrefixMarks, State};
 use crate::mount::MountEntry;
 use crate::request::{Answers, Error, Lease, Reply, Request, Then, TokenType};
 use crate::router::Target;
@@ -279,8 +279,17 @@ impl Pipeline {
     }
 }
 
-/// All that a lease needs of its token, which may have been renewed or used since.
-pub(super) fn owner_lives(txn: &mut Txn, request: &Request, known: &Known) -> Result<bool, Error> {
+/// Of a lease that was `issued` then: its token lives, renewed or used as it may be, and its path is not being revoked.
+pub(super) fn may_stand(
+    txn: &mut Txn,
+    request: &Request,
+    known: &Known,
+    issued: Timestamp,
+) -> Result<bool, Error> {
+    let marks = PrefixMarks::new(&mut txn.core()).all()?;
+    if marks.iter().any(|mark| mark.covers(&request.path, issued)) {
+        return Ok(false);
+    }
     match owner(txn, request, known) {
         Err(Error::Denied) => Ok(false),
         found => found.map(|_| true),

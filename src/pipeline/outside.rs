@@ -9,7 +9,7 @@ use std::time::Duration;
 use tokio::time::Instant;
 
 use super::errors::guarded;
-use super::lease::owner_lives;
+use super::lease::may_stand;
 use super::once::Step;
 use super::revocation::{ACT_TIME_MAX, deadline};
 use super::{Commit, Known, NOTHING, Pipeline};
@@ -201,7 +201,7 @@ impl Pipeline {
         known: &Known,
         outcome: &Result<Reply, Error>,
     ) -> Result<Commit, Error> {
-        let (mut tries, mut place) = (0, None);
+        let (mut tries, mut place, issued) = (0, None, txn.now());
         let queues_until = Instant::now() + QUEUED_MAX;
         loop {
             tries += 1;
@@ -214,7 +214,7 @@ impl Pipeline {
                 _ => return Ok(committed),
             }
             txn = self.begin_again(known).await?;
-            if !txn.take_over(work, |txn| owner_lives(txn, request, known))? {
+            if !txn.take_over(work, |txn| may_stand(txn, request, known, issued))? {
                 return Ok(committed);
             }
         }

@@ -160,6 +160,7 @@ impl Txn {
 
     /// As with records, the first revision seen counts.
     fn note_directory(&mut self, directory: &str, revision: Revision) {
+        self.work.directories_only_checked.remove(directory);
         self.work.directories.entry(directory.to_owned()).or_insert(revision);
     }
 }

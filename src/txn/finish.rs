@@ -38,6 +38,8 @@ pub struct Work {
     /// See [`super::Scope::get_below`].
     pub(super) below: BTreeMap<Key, u64>,
     pub(super) directories: BTreeMap<String, Revision>,
+    /// As `only_checked`, of `directories`.
+    pub(super) directories_only_checked: BTreeSet<String>,
     pub(super) system_reads: BTreeMap<SystemKey, Revision>,
     /// What stays when a handler fails: the token's use.
     pub(super) kept: BTreeMap<Key, Write>,
@@ -71,16 +73,14 @@ impl Txn {
     }
 
     /// Runs what writes nothing, and need only come out the same: [`Self::take_over`] has it run again
-    /// instead of comparing the records that it has read. For all else they are noted as any are.
+    /// instead of comparing the revisions that it has seen. For all else they are noted as any are.
     pub fn check<T>(&mut self, check: impl FnOnce(&mut Self) -> T) -> T {
-        let before = std::mem::take(&mut self.work.reads);
+        let reads = std::mem::take(&mut self.work.reads);
+        let directories = std::mem::take(&mut self.work.directories);
         let outcome = check(self);
-        for (key, seen) in std::mem::replace(&mut self.work.reads, before) {
-            if let Entry::Vacant(unread) = self.work.reads.entry(key) {
-                self.work.only_checked.insert(unread.key().clone());
-                unread.insert(seen);
-            }
-        }
+        let work = &mut self.work;
+        put_back(reads, &mut work.reads, &mut work.only_checked);
+        put_back(directories, &mut work.directories, &mut work.directories_only_checked);
         outcome
     }
 
@@ -92,6 +92,7 @@ impl Txn {
             only_checked: self.work.only_checked.clone(),
             below: self.work.below.clone(),
             directories: self.work.directories.clone(),
+            directories_only_checked: self.work.directories_only_checked.clone(),
             system_reads: self.work.system_reads.clone(),
             kept: kept.map(|(key, write)| (key.clone(), write.copy())).collect(),
             system_writes: self.work.system_writes.clone(),
@@ -114,7 +115,10 @@ impl Txn {
         self.work = work;
         let checked = std::mem::take(&mut self.work.only_checked);
         self.work.reads.retain(|key, _| !checked.contains(key));
-        if !checked.is_empty() && !self.check(holds)? {
+        let listed = std::mem::take(&mut self.work.directories_only_checked);
+        self.work.directories.retain(|directory, _| !listed.contains(directory));
+        let has_checked = !checked.is_empty() || !listed.is_empty();
+        if has_checked && !self.check(holds)? {
             return Ok(false);
         }
         // One that the transaction itself has raised must be as it was read.
@@ -242,5 +246,19 @@ impl Txn {
             self.work.kept.insert(marker, Write::Delete);
         }
         Ok(occupied)
+    }
+}
+
+/// `noted` has what a check has seen. What was seen `before` counts first; the rest was `only_checked`.
+fn put_back<K: Clone + Ord>(
+    before: BTreeMap<K, Revision>,
+    noted: &mut BTreeMap<K, Revision>,
+    only_checked: &mut BTreeSet<K>,
+) {
+    for (key, seen) in std::mem::replace(noted, before) {
+        if let Entry::Vacant(unread) = noted.entry(key) {
+            only_checked.insert(unread.key().clone());
+            unread.insert(seen);
+        }
     }
 }

@@ -3,6 +3,7 @@
 use futures_util::FutureExt as _;
 use serde_json::{Value, json};
 use strongroom::expiry::Expiry;
+use strongroom::lease::{PrefixMark, PrefixMarks};
 use strongroom::log::MemoryLog;
 use strongroom::request::{Error, Operation};
 
@@ -72,6 +73,27 @@ fn an_act_stands_as_long_as_its_token_lives_whatever_else_happens_to_that() {
         server.write("auth/token/revoke", &json!({"token": own})).unwrap();
         work(&server);
         assert!(backend.users().is_empty(), "{rivals:?}: the lease ends with its token");
+    }
+}
+
+#[test]
+fn an_act_stands_while_other_prefixes_are_revoked() {
+    for (prefix, stands) in
+        [("db/creds/other", true), ("db/creds/app", false), ("auth/token", false)]
+    {
+        let (server, backend) = server();
+        let token = create(&server, &json!({"ttl": "1h"}));
+        let pipeline = server.pipeline.clone();
+        before_the_lease(&server, move |_| {
+            let marked = pipeline.internal(|txn| {
+                let mark = PrefixMark { prefix: format!("{prefix}/"), issued_until: txn.now() };
+                PrefixMarks::new(&mut txn.core()).set("job", &mark)
+            });
+            marked.now_or_never().unwrap().unwrap();
+        });
+        assert_eq!(issue_as(&server, &token, "db/creds/app").is_ok(), stands, "{prefix}");
+        work(&server);
+        assert_eq!(backend.users().len(), usize::from(stands), "{prefix}");
     }
 }
 
