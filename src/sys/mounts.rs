@@ -122,7 +122,7 @@ fn list(call: &mut Call<'_, Node>, table: Table) -> Result<Reply, Error> {
 
 fn read(call: &mut Call<'_, Node>, table: Table, path: &str) -> Result<Reply, Error> {
     let path = normalise(path)?;
-    let Some(entry) = get(call, table, &path)? else {
+    let Some(entry) = get_addressed(call, table, &path)? else {
         return Err(Error::BadRequest(format!("No secret engine mount at {path}")));
     };
     match describe(&entry) {
@@ -255,6 +255,19 @@ pub(super) fn get(
     path: &str,
 ) -> Result<Option<MountEntry>, Error> {
     get_in(&mut call.storage, table, path)
+}
+
+/// As [`get`], but `sys/mounts/auth/:path` is an auth method, as in Vault: its command line and Terraform's provider
+/// read and tune them there, where no `sudo` is needed.
+pub(super) fn get_addressed(
+    call: &mut Call<'_, Node>,
+    table: Table,
+    path: &str,
+) -> Result<Option<MountEntry>, Error> {
+    match (table, Table::of(path)) {
+        (Table::Secret, (Table::Auth, local)) if !local.is_empty() => get(call, Table::Auth, local),
+        _ => get(call, table, path),
+    }
 }
 
 /// As [`get`], of the namespace whose `core/` it is given.

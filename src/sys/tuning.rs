@@ -7,7 +7,7 @@ use serde::Deserialize;
 use serde_json::{Map, Value};
 
 use super::Node;
-use super::mounts::{get, normalise, on_its_way, options, put};
+use super::mounts::{get_addressed, normalise, on_its_way, options, put};
 use crate::auth::lockout;
 use crate::duration::SignedDuration;
 use crate::engines::kv;
@@ -17,9 +17,12 @@ use crate::request::{Error, Params, Reply};
 
 pub(super) fn routes() -> Vec<Route<Node>> {
     vec![
-        Route::new("mounts/{path...}/tune", "How a secrets engine is tuned.")
-            .read(read_secret)
-            .write(write_secret),
+        Route::new(
+            "mounts/{path...}/tune",
+            "How a secrets engine is tuned, or below auth/ an auth method.",
+        )
+        .read(read_secret)
+        .write(write_secret),
         Route::new("auth/{path...}/tune", "How an auth method is tuned.")
             .sudo()
             .read(read_auth)
@@ -256,7 +259,7 @@ fn write(call: &mut Call<'_, Node>, table: Table, tuning: Tuning) -> Result<Repl
 
 fn find(call: &mut Call<'_, Node>, table: Table, path: &str) -> Result<MountEntry, Error> {
     let path = normalise(path)?;
-    let entry = get(call, table, &path)?;
+    let entry = get_addressed(call, table, &path)?;
     entry.ok_or_else(|| {
         Error::BadRequest(format!("tune of path {path:?} failed: no mount entry found"))
     })

@@ -138,6 +138,11 @@ class Bao(DevCase):
         unknown = self.bao.run("auth", "enable", "nosuch")
         self.assertIn("plugin not found in the catalog: nosuch", unknown.err)
 
+    def test_auth_method_is_tuned(self):
+        self.bao.ok("auth", "enable", "-path=tuned", "approle")
+        self.bao.ok("auth", "tune", "-default-lease-ttl=5m", "tuned")
+        self.assertEqual(self.bao.json("auth", "list")["tuned/"]["config"]["default_lease_ttl"], 300)
+
     def test_capabilities_of_the_root_token_are_root(self):
         self.assertEqual(self.bao.ok("token", "capabilities", "secret/x").out.strip(), "root")
 

@@ -144,3 +144,19 @@ fn a_mount_tuned_to_version_2_shows_what_version_1_stored() {
         server.delete("sys/mounts/kv").unwrap();
     }
 }
+
+#[test]
+fn auth_method_is_read_and_tuned_among_the_mounts_but_not_disabled_there() {
+    let server = Server::new();
+    server.write("sys/auth/a/b", &json!({"type": "approle"})).unwrap();
+    server.write("sys/mounts/auth/a/b/tune", &json!({"token_type": "batch"})).unwrap();
+    server.delete("sys/mounts/auth/a/b").unwrap();
+    let read = |path: &str| data(server.read(path).unwrap());
+    assert_eq!(read("sys/auth/a/b/tune")["token_type"], "batch");
+    assert_eq!(read("sys/mounts/auth/a/b/tune"), read("sys/auth/a/b/tune"));
+    assert_eq!(read("sys/mounts/auth/a/b"), read("sys/auth/a/b"));
+    for path in ["auth", "auth/none"] {
+        let refused = line(server.read(&format!("sys/mounts/{path}")));
+        assert!(refused.contains(&format!("No secret engine mount at {path}/")), "{refused}");
+    }
+}
