@@ -59,6 +59,16 @@ pub(crate) const WORKS: &[Work] = &[
         need: Need::Names,
         ask: |_, _, _| (Method::GET, "plain/names?list=true".into(), Bytes::new()),
     },
+    // One client in eight lists, while the others make and delete names in that folder.
+    Work {
+        name: "kv-list-write",
+        need: Need::Names,
+        ask: |prepared, client, number| match (client % 8, number % 2) {
+            (0, _) => (Method::GET, "plain/names?list=true".into(), Bytes::new()),
+            (_, 0) => post(&format!("plain/names/of-{client}"), &prepared.secret),
+            _ => (Method::DELETE, format!("plain/names/of-{client}"), Bytes::new()),
+        },
+    },
     // The command line asks this before each `kv get` and `kv put`.
     Work {
         name: "kv-preflight",
@@ -183,7 +193,8 @@ impl Prepared {
             let device = json!({ "type": "file", "options": { "file_path": file } });
             cluster.write("sys/audit/file", &device).await;
         }
-        let policy = r#"path "*" { capabilities = ["create", "read", "update", "list"] }"#;
+        let policy =
+            r#"path "*" { capabilities = ["create", "read", "update", "delete", "list"] }"#;
         cluster.write("sys/policies/acl/load", &json!({ "policy": policy })).await;
         let wanted = json!({ "policies": ["load"], "ttl": "24h" });
         let made = cluster.write("auth/token/create", &wanted).await;
