@@ -60,6 +60,9 @@ pub struct MountConfig {
     pub token_type: String,
     pub user_lockout_config: Option<serde_json::Map<String, serde_json::Value>>,
     pub plugin_version: String,
+    /// A `kv` that was enabled by its old name is shown so: Terraform replaces a mount of another type, secrets and all.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub is_generic: bool,
 }
 
 impl MountEntry {

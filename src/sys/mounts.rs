@@ -151,7 +151,11 @@ fn enable(call: &mut Call<'_, Node>, table: Table, input: Enable) -> Result<Repl
         seal_wrap: input.seal_wrap,
         external_entropy_access: input.external_entropy_access,
         options,
-        config: MountConfig { plugin_version: input.plugin_version, ..MountConfig::default() },
+        config: MountConfig {
+            plugin_version: input.plugin_version,
+            is_generic: asked == GENERIC,
+            ..MountConfig::default()
+        },
         tainted: false,
     };
     if table == Table::Auth {
@@ -369,7 +373,7 @@ pub(super) fn describe(entry: &MountEntry) -> Value {
         shown.insert("user_lockout_config".into(), Value::Object(lockout.clone()));
     }
     let mut mount = json!({
-        "type": entry.kind,
+        "type": if config.is_generic { GENERIC } else { &entry.kind },
         "description": entry.description,
         "accessor": entry.accessor,
         "config": shown,
@@ -404,7 +408,8 @@ fn resolve_kind(
     options: &mut BTreeMap<String, String>,
 ) -> Result<String, Error> {
     let version = match (table, asked) {
-        (Table::Secret, "kv-v1" | "generic") => Some("1"),
+        (Table::Secret, GENERIC) => return resolve_kind(table, "kv", options),
+        (Table::Secret, "kv-v1") => Some("1"),
         (Table::Secret, "kv-v2") => Some("2"),
         _ => None,
     };
@@ -432,6 +437,9 @@ fn resolve_kind(
     }
     Ok(asked.to_owned())
 }
+
+/// What `kv` was called once.
+const GENERIC: &str = "generic";
 
 /// Of four thousand million.
 const DRAWS_MAX: usize = 16;

@@ -160,3 +160,12 @@ fn auth_method_is_read_and_tuned_among_the_mounts_but_not_disabled_there() {
         assert!(refused.contains(&format!("No secret engine mount at {path}/")), "{refused}");
     }
 }
+
+#[test]
+fn generic_mount_is_shown_as_it_was_asked_for() {
+    let server = Server::new();
+    server.write("sys/mounts/old", &json!({"type": "generic"})).unwrap();
+    server.write("old/a", &json!({"v": 1})).unwrap();
+    let shown = data(server.read("sys/mounts/old").unwrap());
+    assert_eq!((&shown["type"], &shown["options"]), (&json!("generic"), &json!({})));
+}
