@@ -169,7 +169,7 @@ fn enable(call: &mut Call<'_, Node>, table: Table, input: Enable) -> Result<Repl
             unknown.join(" ")
         ));
     }
-    tuning.apply(&mut entry, call.ttl)?;
+    tuning.apply(&mut entry, call.ttl.max)?;
     put(call, &entry)?;
     Ok(reply)
 }

@@ -11,7 +11,7 @@ use super::mounts::{get_addressed, normalise, on_its_way, options, put};
 use crate::auth::lockout;
 use crate::duration::SignedDuration;
 use crate::engines::kv;
-use crate::framework::{Call, Fields, Route, TtlLimits};
+use crate::framework::{Call, Fields, Route};
 use crate::mount::{MountEntry, Table};
 use crate::request::{Error, Params, Reply};
 
@@ -72,15 +72,18 @@ impl Tuning {
         Ok((tuning, unknown))
     }
 
+    /// `default_ttl_max`, in seconds, holds for a mount without a maximum: as in Vault the system's when it is
+    /// enabled, and none later. Leases are capped all the same.
+    ///
     /// # Errors
     /// [`Error::BadRequest`] where a value does not fit the mount; it is then half changed, and
     /// must not be stored.
-    pub(super) fn apply(self, entry: &mut MountEntry, system: TtlLimits) -> Result<(), Error> {
+    pub(super) fn apply(self, entry: &mut MountEntry, default_ttl_max: u64) -> Result<(), Error> {
         let config = &mut entry.config;
         set_ttl(&mut config.default_lease_ttl, self.default_lease_ttl.as_deref())?;
         set_ttl(&mut config.max_lease_ttl, self.max_lease_ttl.as_deref())?;
         // As in Vault, the system's default may be over a mount's own maximum, which caps it.
-        let max = system.of(config).max;
+        let max = if config.max_lease_ttl > 0 { config.max_lease_ttl } else { default_ttl_max };
         if config.default_lease_ttl > max {
             return Err(Error::BadRequest(format!(
                 "given default lease TTL of {} s is greater than the max lease TTL of {max} s",
@@ -176,7 +179,14 @@ fn set_options(entry: &mut MountEntry, options: BTreeMap<String, String>) -> Res
             }
         }
     }
-    entry.options.extend(options);
+    for (name, value) in options {
+        // As in Vault, that is how one is taken away.
+        if value.is_empty() {
+            entry.options.remove(&name);
+        } else {
+            entry.options.insert(name, value);
+        }
+    }
     Ok(())
 }
 
@@ -247,7 +257,7 @@ fn write(call: &mut Call<'_, Node>, table: Table, tuning: Tuning) -> Result<Repl
         return Err(on_its_way(&entry.api_path()));
     }
     let was_versioned = kv::is_versioned(&entry);
-    tuning.apply(&mut entry, call.ttl)?;
+    tuning.apply(&mut entry, u64::MAX)?;
     put(call, &entry)?;
     if entry.kind == "kv" && kv::is_versioned(&entry) && !was_versioned {
         // In the same entry: no request sees the new version without the old one's secrets.

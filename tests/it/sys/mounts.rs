@@ -169,3 +169,17 @@ fn generic_mount_is_shown_as_it_was_asked_for() {
     let shown = data(server.read("sys/mounts/old").unwrap());
     assert_eq!((&shown["type"], &shown["options"]), (&json!("generic"), &json!({})));
 }
+
+#[test]
+fn tuning_takes_an_empty_option_away_and_a_default_time_that_the_system_caps() {
+    let server = Server::new();
+    let tune = |params: Value| server.write("sys/auth/token/tune", &params).unwrap();
+    tune(json!({"options": {"a": "1", "b": "2"}}));
+    tune(json!({"options": {"a": ""}, "default_lease_ttl": "8760h"}));
+    let shown = data(server.read("sys/auth/token/tune").unwrap());
+    assert_eq!(shown["options"], json!({"b": "2"}));
+    let token = crate::token::create(&server, &json!({"policies": "default"}));
+    assert_eq!(crate::token::lookup(&server, &token)["ttl"], shown["max_lease_ttl"]);
+    let year = json!({"type": "kv", "config": {"default_lease_ttl": "8760h"}});
+    assert!(matches!(server.write("sys/mounts/x", &year), Err(Error::BadRequest(_))));
+}
