@@ -5,7 +5,7 @@ use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value, json};
 
 use super::certificate::{chain, colons, pem_of};
-use super::issuer::{self, ISSUERS, Issuer, KEYS};
+use super::issuer::{self, Issuer, KEYS};
 use super::{crl, list};
 use crate::clock::Timestamp;
 use crate::duration::SignedDuration;
@@ -327,7 +327,7 @@ pub(super) async fn delete_issuer(call: &mut Call<'_>, input: IssuerRef) -> Resu
     let Some(found) = issuer::find(call, &input.issuer_ref)? else {
         return Ok(Reply::default());
     };
-    call.storage.delete(&format!("{ISSUERS}/{}", found.id))?;
+    issuer::delete(call, &found)?;
     let mut defaults = issuer::defaults(call)?;
     if defaults.issuer == found.id {
         defaults.issuer.clear();
@@ -342,7 +342,7 @@ pub(super) async fn delete_issuer(call: &mut Call<'_>, input: IssuerRef) -> Resu
 /// All issuers and keys.
 pub(super) async fn delete_root(call: &mut Call<'_>, _: NoParams) -> Result<Reply, Error> {
     for one in issuer::all(call)? {
-        call.storage.delete(&format!("{ISSUERS}/{}", one.id))?;
+        issuer::delete(call, &one)?;
     }
     for one in issuer::all_keys(call)? {
         call.storage.delete(&format!("{KEYS}/{}", one.id))?;

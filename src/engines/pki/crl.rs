@@ -106,7 +106,7 @@ pub(super) fn revoke_one(call: &mut Call<'_>, serial: &[u8], der: &[u8]) -> Resu
         return Ok(told(revoked.at));
     }
     let mut found = None;
-    for one in issuer::all(call)? {
+    for one in issuer::all(call)?.into_iter().chain(issuer::former(call)?) {
         let of_issuer = one.facts()?;
         if issuer::is_signed_by(der, &of_issuer) {
             if of_issuer.serial == facts.serial {
@@ -135,6 +135,11 @@ pub(super) fn revoke_one(call: &mut Call<'_>, serial: &[u8], der: &[u8]) -> Resu
     call.storage.put(&path(REVOKED, serial), &revoked)?;
     let entry = Entry::new(serial, call.now, facts.not_after);
     list::sign(call, &by, Some(entry), Timestamp::ZERO)?;
+    if by.key_id.is_empty() {
+        return Ok(told(call.now).warn(
+            "no CRL names the certificate until its issuer and the key of that are imported",
+        ));
+    }
     Ok(told(call.now))
 }
 

@@ -225,10 +225,30 @@ pub(super) fn get(call: &mut Call<'_>, reference: &str) -> Result<Arc<Issuer>, E
 /// # Errors
 /// Where the store cannot be read.
 pub(super) fn all(call: &mut Call<'_>) -> Result<Vec<Arc<Issuer>>, Error> {
-    let ids = call.storage.list(ISSUERS)?;
+    all_in(call, ISSUERS)
+}
+
+/// Those that were deleted, without their keys: what they have signed can still be revoked.
+///
+/// # Errors
+/// Where the store cannot be read.
+pub(super) fn former(call: &mut Call<'_>) -> Result<Vec<Arc<Issuer>>, Error> {
+    all_in(call, FORMER)
+}
+
+/// # Errors
+/// Where its certificate cannot be read.
+pub(super) fn delete(call: &mut Call<'_>, issuer: &Issuer) -> Result<(), Error> {
+    let former = Issuer { key_id: String::new(), ..issuer.clone() };
+    call.storage.put(&format!("{FORMER}/{}", super::list::id(&issuer.facts()?)), &former)?;
+    call.storage.delete(&format!("{ISSUERS}/{}", issuer.id))
+}
+
+fn all_in(call: &mut Call<'_>, directory: &str) -> Result<Vec<Arc<Issuer>>, Error> {
+    let ids = call.storage.list(directory)?;
     let mut issuers = Vec::with_capacity(ids.len());
     for id in ids {
-        issuers.extend(call.storage.get_shared(&format!("{ISSUERS}/{id}"))?);
+        issuers.extend(call.storage.get_shared(&format!("{directory}/{id}"))?);
     }
     Ok(issuers)
 }
@@ -394,3 +414,6 @@ pub(super) const KEYS: &str = "keys";
 const DEFAULTS: &str = "config/defaults";
 const CHAIN_MAX: usize = 16;
 const NAME_BYTES_MAX: usize = 128;
+
+/// One for each list, which outlives its issuer too.
+const FORMER: &str = "former-issuer";

@@ -87,7 +87,7 @@ impl Entry {
 }
 
 /// What the lists of two issuers have in common where they are one.
-fn id(of: &Facts) -> String {
+pub(super) fn id(of: &Facts) -> String {
     let length = (of.subject.len() as u64).to_be_bytes();
     hex(&sha256(&[&length, &of.subject, &of.public_key]))
 }
