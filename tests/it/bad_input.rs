@@ -194,6 +194,9 @@ fn judge(server: &Server, operation: Operation, path: &str, body: &Value, route:
         // The harness has no node behind it: what only a node can answer is tested with one.
         Err(Error::Internal(source)) if source.to_string() == "no node" => {}
         Err(Error::Uninitialized) => {}
+        Err(Error::Failed(text)) if is_gone_for_terraform(operation, path, text) => {
+            assert_eq!(server.entries(), entries, "{}", shown());
+        }
         Err(error) => {
             let (status, _) = strongroom::http::status_of(error);
             assert!((400..500).contains(&status), "{}: {status} {error:?}", shown());
@@ -207,6 +210,16 @@ fn judge(server: &Server, operation: Operation, path: &str, body: &Value, route:
                 );
             }
         }
+    }
+}
+
+/// Its provider needs Vault's 500 for these two.
+fn is_gone_for_terraform(operation: Operation, path: &str, text: &str) -> bool {
+    match operation {
+        Operation::Read => {
+            path.starts_with("pki/issuer/") && text.starts_with("unable to find PKI issuer")
+        }
+        _ => path.ends_with("/secret-id-accessor/lookup") && text.ends_with("does not exist"),
     }
 }
 

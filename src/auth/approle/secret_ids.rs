@@ -210,7 +210,9 @@ async fn destroy(call: &mut Call<'_>, input: OfSecretId) -> Result<Reply, Error>
 }
 
 async fn lookup_accessor(call: &mut Call<'_>, input: OfAccessor) -> Result<Reply, Error> {
-    let role = existing(call, &input.role_name)?;
+    // 500 as in Vault: only by that does Terraform's provider know that it is gone.
+    let gone = || Error::Failed(format!("role {:?} does not exist", input.role_name));
+    let role = role(call, &input.role_name)?.ok_or_else(gone)?;
     match find(call, &role, &input)? {
         Some((_, secret)) => Ok(describe(&secret)),
         None => {

@@ -244,7 +244,7 @@ pub(super) struct WriteIssuer {
 }
 
 pub(super) async fn read_issuer(call: &mut Call<'_>, input: IssuerRef) -> Result<Reply, Error> {
-    let found = issuer::get(call, &input.issuer_ref)?;
+    let found = issuer::get_to_show(call, &input.issuer_ref)?;
     shown(call, &found)
 }
 

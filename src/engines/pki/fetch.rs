@@ -192,7 +192,7 @@ fn details(der: &[u8]) -> Option<Value> {
 }
 
 pub(super) async fn issuer_json(call: &mut Call<'_>, input: IssuerRef) -> Result<Reply, Error> {
-    let issuer = issuer::get(call, &input.issuer_ref)?;
+    let issuer = issuer::get_to_show(call, &input.issuer_ref)?;
     let chain = chain(call, &issuer, false)?;
     let chain: Vec<String> =
         chain.iter().map(|der| format!("{}\n", pem_of("CERTIFICATE", der))).collect();
@@ -205,11 +205,11 @@ pub(super) async fn issuer_json(call: &mut Call<'_>, input: IssuerRef) -> Result
 }
 
 pub(super) async fn issuer_der(call: &mut Call<'_>, input: IssuerRef) -> Result<Reply, Error> {
-    Ok(raw(CERTIFICATE, issuer::get(call, &input.issuer_ref)?.der()?))
+    Ok(raw(CERTIFICATE, issuer::get_to_show(call, &input.issuer_ref)?.der()?))
 }
 
 pub(super) async fn issuer_pem(call: &mut Call<'_>, input: IssuerRef) -> Result<Reply, Error> {
-    let der = issuer::get(call, &input.issuer_ref)?.der()?;
+    let der = issuer::get_to_show(call, &input.issuer_ref)?.der()?;
     Ok(raw(CERTIFICATE_PEM, pem_lines("CERTIFICATE", &[der])))
 }
 

@@ -216,10 +216,22 @@ pub(super) fn find(call: &mut Call<'_>, reference: &str) -> Result<Option<Arc<Is
 /// # Errors
 /// [`Error::BadRequest`] where there is none.
 pub(super) fn get(call: &mut Call<'_>, reference: &str) -> Result<Arc<Issuer>, Error> {
-    find(call, reference)?.ok_or_else(|| match reference {
-        "default" => Error::bad_request(NO_DEFAULT),
-        _ => Error::BadRequest(format!("unable to find PKI issuer for reference: {reference}")),
-    })
+    find(call, reference)?.ok_or_else(|| Error::BadRequest(missing(reference)))
+}
+
+fn missing(reference: &str) -> String {
+    match reference {
+        "default" => NO_DEFAULT.to_owned(),
+        _ => format!("unable to find PKI issuer for reference: {reference}"),
+    }
+}
+
+/// As [`get`], for whoever reads the issuer itself.
+///
+/// # Errors
+/// 500 where there is none, as in Vault: only by that does Terraform's provider know that it is gone.
+pub(super) fn get_to_show(call: &mut Call<'_>, reference: &str) -> Result<Arc<Issuer>, Error> {
+    find(call, reference)?.ok_or_else(|| Error::Failed(missing(reference)))
 }
 
 /// # Errors
