@@ -37,6 +37,17 @@ impl Network {
         let ignored = 128 - u32::from(self.prefix_bits);
         (left ^ right).checked_shr(ignored).unwrap_or(0) == 0
     }
+
+    /// The first address and then the mask, as certificates have a range (RFC 5280, section 4.2.1.10).
+    pub fn address_and_mask(&self) -> Vec<u8> {
+        let address = match self.address {
+            IpAddr::V4(address) => address.octets().to_vec(),
+            IpAddr::V6(address) => address.octets().to_vec(),
+        };
+        let mask = (!u128::MAX.unbounded_shr(self.prefix_bits.into())).to_be_bytes();
+        let first = address.iter().zip(mask).map(|(byte, mask)| byte & mask);
+        first.chain(mask.into_iter().take(address.len())).collect()
+    }
 }
 
 impl FromStr for Network {

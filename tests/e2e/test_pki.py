@@ -71,6 +71,29 @@ class Pki(DevCase):
         return self.file("root.pem", root["certificate"]), self.file(
             "middle.pem", signed["certificate"])
 
+    def test_openssl_holds_a_root_and_an_intermediate_to_their_name_constraints(self):
+        ask = {"common_name": "The Root", "key_type": "ec", "ttl": "700h"}
+        root = self.write("pki/root/generate/internal", {
+            **ask, "permitted_dns_domains": "a.test", "permitted_ip_ranges": "10.1.2.3/9,fd00::/8",
+            "permitted_email_addresses": "a.test", "permitted_uri_domains": ".a.test"})["certificate"]
+        middle = self.write("pki/root/sign-intermediate", {
+            "csr": self.write("int/intermediate/generate/internal", ask)["csr"], "common_name": "The Middle",
+            "excluded_dns_domains": "no.a.test", "excluded_ip_ranges": "10.0.0.1/32",
+            "excluded_email_addresses": "no@a.test", "excluded_uri_domains": "no.a.test"})["certificate"]
+        self.write("int/intermediate/set-signed", {"certificate": middle})
+        self.write("int/roles/any", {"allow_any_name": True, "allowed_uri_sans": "*", "key_type": "ec", "ttl": "1h"})
+        chain = ["-CAfile", self.file("root.pem", root), "-untrusted", self.file("middle.pem", middle)]
+        for field, *names in (
+            ("alt_names", "x.a.test", "b.test", "no.a.test"),
+            ("alt_names", "x@a.test", "x@b.test", "no@a.test"),
+            ("ip_sans", "10.127.0.1,fd00::1", "10.128.0.1", "10.0.0.1"),
+            ("uri_sans", "https://x.a.test/", "https://b.test/", "https://no.a.test/"),
+        ):
+            for name, verdict in zip(names, ("OK", "permitted subtree", "excluded subtree")):
+                leaf = self.write("int/issue/any", {"common_name": "a.test", field: name})["certificate"]
+                told = self.openssl("verify", *chain, self.file("leaf.pem", leaf), fails=verdict != "OK")
+                self.assertIn(verdict, told, name)
+
     def test_openssl_verifies_chains_and_lists_of_every_type_of_key(self):
         for kind, bits in (("rsa", 2048), ("ec", 256), ("ec", 384), ("ec", 521), ("ed25519", 0)):
             with self.subTest(kind=kind, bits=bits):

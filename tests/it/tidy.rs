@@ -157,6 +157,7 @@ const LAYERS: &[(&str, &[&str])] = &[
             "mount",
             "mount_table",
             "namespace",
+            "network",
             "password",
             "policy",
             "record",

@@ -7,6 +7,7 @@ use serde::Deserialize;
 use serde_json::{Map, Value};
 
 use super::certificate::{self, Output, Times, Validity};
+use super::constraints::NameConstraints;
 use super::der::{self, Extension, GeneralName};
 use super::issuer::{self, Facts, Issuer, Signer, StoredKey};
 use super::key::{Kind, Manner, PrivateKey, key_identifier};
@@ -53,7 +54,8 @@ pub(super) struct Ask {
     issuer_name: String,
     /// How many authorities may follow; -1: any number.
     max_path_length: Option<i64>,
-    permitted_dns_domains: Texts,
+    #[serde(flatten)]
+    name_constraints: NameConstraints,
     signature_bits: i64,
     use_pss: bool,
     ou: Texts,
@@ -111,19 +113,6 @@ impl Ask {
             names.insert(0, name);
         }
         Ok(names)
-    }
-
-    fn permitted_domains(&self) -> Result<&[String], Error> {
-        let host = |domain: &&String| {
-            super::names::to_ascii(domain.strip_prefix('.').unwrap_or(domain)).is_none()
-                || !domain.is_ascii()
-        };
-        if let Some(bad) = self.permitted_dns_domains.iter().find(host) {
-            return Err(Error::BadRequest(format!(
-                "permitted_dns_domains: {bad:?} is no domain's name"
-            )));
-        }
-        Ok(&self.permitted_dns_domains)
     }
 
     fn path_length(&self) -> Result<Option<u32>, Error> {
@@ -206,7 +195,7 @@ pub(super) async fn generate_root(call: &mut Call<'_>, ask: Ask) -> Result<Reply
     let manner = ask.manner()?;
     let (names, validity) = (ask.names()?, ask.validity(call)?);
     let constraints = der::basic_constraints(true, ask.path_length()?);
-    let domains = ask.permitted_domains()?;
+    let name_constraints = ask.name_constraints.extension()?;
     check_issuer_name(call, &ask.issuer_name)?;
     let owner = subject_key(call, &ask).await?;
     let key = owner.key.get();
@@ -220,7 +209,8 @@ pub(super) async fn generate_root(call: &mut Call<'_>, ask: Ask) -> Result<Reply
     ];
     let mut issuer = new_issuer(call, &ask.issuer_name, &owner.id, &[]);
     urls::of_issuer(call, &issuer.id)?.write(&mut extensions);
-    write_names(&mut extensions, &names, domains);
+    write_names(&mut extensions, &names);
+    extensions.extend(name_constraints);
     let serial = certificate::serial(call.rng);
     let to_be_signed = der::Certificate {
         serial: &serial,
@@ -277,12 +267,9 @@ pub(super) async fn cross_sign(call: &mut Call<'_>, mut ask: Ask) -> Result<Repl
     generate_intermediate(call, ask).await
 }
 
-fn write_names(extensions: &mut Vec<Extension>, names: &[GeneralName], domains: &[String]) {
+fn write_names(extensions: &mut Vec<Extension>, names: &[GeneralName]) {
     if !names.is_empty() {
         extensions.push(der::alternative_names(names, false));
-    }
-    if !domains.is_empty() {
-        extensions.push(der::permitted_domains(domains));
     }
 }
 
@@ -295,7 +282,7 @@ pub(super) async fn generate_intermediate(call: &mut Call<'_>, ask: Ask) -> Resu
     if ask.add_basic_constraints {
         extensions.push(der::basic_constraints(true, None));
     }
-    write_names(&mut extensions, &names, &[]);
+    write_names(&mut extensions, &names);
     let to_be_signed = der::request(&ask.subject(), &key.public_key()?, &extensions);
     let request = output.request(&key.signed(manner, &to_be_signed)?);
     let mut data = Map::from_iter([("key_id".to_owned(), Value::from(owner.id))]);
@@ -309,6 +296,10 @@ pub(super) async fn generate_intermediate(call: &mut Call<'_>, ask: Ask) -> Resu
         data.insert("private_key_type".into(), key.kind.name().into());
     }
     data.insert("csr".into(), text.into());
+    if ask.name_constraints.extension()?.is_some() {
+        return Ok(Reply::data(data)
+            .warn("a request has no name constraints: give them to whoever signs it"));
+    }
     Ok(Reply::data(data))
 }
 
@@ -350,7 +341,8 @@ pub(super) async fn sign_intermediate(call: &mut Call<'_>, ask: Ask) -> Result<R
         der::authority_key_identifier(&signer.facts.key_identifier),
     ];
     urls::of_issuer(call, &signer.issuer.id)?.write(&mut extensions);
-    write_names(&mut extensions, &names, ask.permitted_domains()?);
+    write_names(&mut extensions, &names);
+    extensions.extend(ask.name_constraints.extension()?);
     let serial = certificate::serial(call.rng);
     let to_be_signed = der::Certificate {
         serial: &serial,

@@ -11,6 +11,7 @@ use yasna::models::{GeneralizedTime, ObjectIdentifier, UTCTime};
 use yasna::{DERWriter, Tag, construct_der, construct_der_seq};
 
 use crate::clock::Timestamp;
+use crate::network::Network;
 
 /// An object identifier's numbers. Made by [`parse_oid`] or a constant: what yasna can write.
 pub(super) type Oid = Vec<u64>;
@@ -341,20 +342,34 @@ pub(super) fn policies(oids: &[Oid]) -> Extension {
     Extension { oid: vec![2, 5, 29, 32], critical: false, value }
 }
 
-/// Names of hosts that the authority may certify.
-pub(super) fn permitted_domains(domains: &[String]) -> Extension {
+/// Names that an authority may certify, or may not.
+#[derive(Clone)]
+pub(super) enum Subtree {
+    Name(GeneralName),
+    Range(Network),
+}
+
+pub(super) fn name_constraints(permitted: &[Subtree], excluded: &[Subtree]) -> Extension {
+    let write_base = |writer: DERWriter<'_>, subtree: &Subtree| match subtree {
+        Subtree::Name(name) => write_general_name(writer, name),
+        Subtree::Range(range) => writer.write_tagged_implicit(Tag::context(7), |writer| {
+            writer.write_bytes(&range.address_and_mask());
+        }),
+    };
+    let given = (0..).zip([permitted, excluded]).filter(|(_, subtrees)| !subtrees.is_empty());
     let value = construct_der(|writer| {
         writer.write_sequence(|writer| {
-            writer.next().write_tagged_implicit(Tag::context(0), |writer| {
-                writer.write_sequence(|writer| {
-                    for domain in domains {
-                        writer.next().write_sequence(|writer| {
-                            let name = GeneralName::Dns(domain.clone());
-                            write_general_name(writer.next(), &name);
-                        });
-                    }
+            for (tag, subtrees) in given {
+                writer.next().write_tagged_implicit(Tag::context(tag), |writer| {
+                    writer.write_sequence(|writer| {
+                        for subtree in subtrees {
+                            writer
+                                .next()
+                                .write_sequence(|writer| write_base(writer.next(), subtree));
+                        }
+                    });
                 });
-            });
+            }
         });
     });
     Extension { oid: vec![2, 5, 29, 30], critical: true, value }

@@ -4,6 +4,7 @@ mod authority;
 mod certificate;
 mod client;
 mod config;
+mod constraints;
 mod crl;
 mod der;
 mod fetch;

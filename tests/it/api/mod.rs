@@ -10,6 +10,7 @@ mod kv_v1;
 mod kv_v2;
 mod pki;
 mod pki_deleted;
+mod pki_extensions;
 mod pki_foreign;
 mod pki_issuers;
 mod pki_lists;

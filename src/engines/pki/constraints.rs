@@ -1,0 +1,91 @@
+//! Which names an authority may certify (RFC 5280, section 4.2.1.10). Whoever checks a chain holds it to them.
+
+use schemars::JsonSchema;
+use serde::Deserialize;
+
+use super::der::{self, Extension, GeneralName, Subtree};
+use super::names::to_ascii;
+use crate::request::Error;
+
+/// A domain that begins with a dot stands for those below it. What is excluded wins.
+#[derive(Default, Deserialize, JsonSchema)]
+#[serde(default)]
+pub(super) struct NameConstraints {
+    permitted_dns_domains: Vec<String>,
+    excluded_dns_domains: Vec<String>,
+    /// Such as `10.0.0.0/8`.
+    permitted_ip_ranges: Vec<String>,
+    excluded_ip_ranges: Vec<String>,
+    /// Addresses, or their domains.
+    permitted_email_addresses: Vec<String>,
+    excluded_email_addresses: Vec<String>,
+    permitted_uri_domains: Vec<String>,
+    excluded_uri_domains: Vec<String>,
+}
+
+impl NameConstraints {
+    /// `None` where there are none.
+    ///
+    /// # Errors
+    /// [`Error::BadRequest`] with the field that has something else than it is for.
+    pub(super) fn extension(&self) -> Result<Option<Extension>, Error> {
+        let permitted = [
+            parse("permitted_dns_domains", &self.permitted_dns_domains, host)?,
+            parse("permitted_ip_ranges", &self.permitted_ip_ranges, range)?,
+            parse("permitted_email_addresses", &self.permitted_email_addresses, email)?,
+            parse("permitted_uri_domains", &self.permitted_uri_domains, uri)?,
+        ]
+        .concat();
+        let excluded = [
+            parse("excluded_dns_domains", &self.excluded_dns_domains, host)?,
+            parse("excluded_ip_ranges", &self.excluded_ip_ranges, range)?,
+            parse("excluded_email_addresses", &self.excluded_email_addresses, email)?,
+            parse("excluded_uri_domains", &self.excluded_uri_domains, uri)?,
+        ]
+        .concat();
+        let has_any = !permitted.is_empty() || !excluded.is_empty();
+        Ok(has_any.then(|| der::name_constraints(&permitted, &excluded)))
+    }
+}
+
+/// Or what the text should have been.
+type Parsed = Result<Subtree, &'static str>;
+
+fn parse(field: &str, texts: &[String], one: fn(&str) -> Parsed) -> Result<Vec<Subtree>, Error> {
+    let refused = |text, wanted| Error::BadRequest(format!("{field}: {text:?} is no {wanted}"));
+    texts.iter().map(|text| one(text).map_err(|wanted| refused(text, wanted))).collect()
+}
+
+fn host(text: &str) -> Parsed {
+    domain(text).map(GeneralName::Dns).map(Subtree::Name)
+}
+
+fn uri(text: &str) -> Parsed {
+    domain(text).map(GeneralName::Uri).map(Subtree::Name)
+}
+
+fn email(text: &str) -> Parsed {
+    let is_valid = match text.split_once('@') {
+        Some((local, host)) => {
+            !local.is_empty()
+                && local.bytes().all(|byte| byte.is_ascii_graphic())
+                && !host.starts_with('.')
+                && domain(host).is_ok()
+        }
+        None => domain(text).is_ok(),
+    };
+    is_valid
+        .then(|| Subtree::Name(GeneralName::Email(text.to_owned())))
+        .ok_or("address or domain's name")
+}
+
+fn range(text: &str) -> Parsed {
+    text.parse().map(Subtree::Range).map_err(|_| "range such as 10.0.0.0/8")
+}
+
+/// A wildcard or a last dot would be compared as it stands, and so exclude nothing.
+fn domain(text: &str) -> Result<String, &'static str> {
+    let is_plain = text.is_ascii() && !text.contains('*') && !text.ends_with('.');
+    let name = to_ascii(text.strip_prefix('.').unwrap_or(text)).filter(|_| is_plain);
+    name.map(|_| text.to_owned()).ok_or("domain's name")
+}

@@ -1,0 +1,29 @@
+//! What cannot be written as an extension is refused. OpenSSL reads the others in `e2e/test_pki.py`.
+
+use serde_json::json;
+
+use super::pki::{refused, server};
+
+#[test]
+fn a_request_for_a_certificate_says_that_it_has_no_name_constraints() {
+    let ask = json!({"key_type": "ec", "excluded_dns_domains": "example.com"});
+    let reply = server().write("pki/intermediate/generate/internal", &ask).unwrap();
+    assert!(reply.warnings[0].contains("no name constraints"));
+}
+
+#[test]
+fn a_name_constraint_that_would_not_hold_is_refused_by_its_field() {
+    let server = server();
+    for (field, text) in [
+        ("excluded_dns_domains", "*.example.com"),
+        ("excluded_dns_domains", "bücher.example"),
+        ("excluded_dns_domains", "example.com."),
+        ("permitted_ip_ranges", "10.0.0.0/33"),
+        ("excluded_email_addresses", "ü@example.com"),
+        ("excluded_email_addresses", "@example.com"),
+        ("excluded_uri_domains", "https://example.com"),
+    ] {
+        let told = refused(&server, "root/generate/internal", &json!({field: text}));
+        assert!(told.starts_with(&format!("{field}: {text:?} is no ")), "{told}");
+    }
+}
