@@ -250,6 +250,15 @@ fn string(value: Value) -> Option<Value> {
 }
 
 fn list(value: Value) -> Option<Vec<Value>> {
+    // Objects in JSON, as Terraform sends a role's certificate policies, have commas of their own.
+    if let Some(text) = value.as_str().filter(|text| text.starts_with('['))
+        && let Ok(objects) = serde_json::from_str::<Vec<Map<String, Value>>>(text)
+        && !objects.is_empty()
+    {
+        return Some(
+            objects.into_iter().map(|one| Value::Object(one).to_string().into()).collect(),
+        );
+    }
     match value {
         Value::Array(items) => Some(items),
         Value::String(text) => Some(

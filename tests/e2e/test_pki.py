@@ -94,6 +94,15 @@ class Pki(DevCase):
                 told = self.openssl("verify", *chain, self.file("leaf.pem", leaf), fails=verdict != "OK")
                 self.assertIn(verdict, told, name)
 
+    def test_openssl_reads_policies_with_their_qualifiers(self):
+        self.chain("ec", 256)
+        policies = '[{"oid": "1.2.3", "cps": "https://a.test/cps", "notice": "one, two"}, {"oid": "1.2.4"}]'
+        self.write("int/roles/web", {"allow_any_name": True, "key_type": "ec", "policy_identifiers": policies})
+        leaf = self.write("int/issue/web", {"common_name": "a.test", "ttl": "1h"})["certificate"]
+        told = self.openssl("x509", "-noout", "-ext", "certificatePolicies", "-in", self.file("leaf.pem", leaf))
+        expected = "Policy: 1.2.3 CPS: https://a.test/cps User Notice: Explicit Text: one, two Policy: 1.2.4"
+        self.assertIn(expected, " ".join(told.split()))
+
     def test_openssl_verifies_chains_and_lists_of_every_type_of_key(self):
         for kind, bits in (("rsa", 2048), ("ec", 256), ("ec", 384), ("ec", 521), ("ed25519", 0)):
             with self.subTest(kind=kind, bits=bits):

@@ -331,11 +331,44 @@ pub(super) fn distribution_points(urls: &[String]) -> Extension {
     Extension { oid: vec![2, 5, 29, 31], critical: false, value }
 }
 
-pub(super) fn policies(oids: &[Oid]) -> Extension {
+/// What is empty is left out.
+pub(super) struct Policy {
+    pub(super) oid: Oid,
+    /// Where the certification practice statement is; ASCII.
+    pub(super) cps: String,
+    /// For people.
+    pub(super) notice: String,
+}
+
+fn write_qualifiers(writer: DERWriter<'_>, Policy { cps, notice, .. }: &Policy) {
+    const CPS: &[u64] = &[1, 3, 6, 1, 5, 5, 7, 2, 1];
+    const USER_NOTICE: &[u64] = &[1, 3, 6, 1, 5, 5, 7, 2, 2];
+    writer.write_sequence(|writer| {
+        if !cps.is_empty() {
+            writer.next().write_sequence(|writer| {
+                write_oid(writer.next(), CPS);
+                writer.next().write_ia5_string(cps);
+            });
+        }
+        if !notice.is_empty() {
+            writer.next().write_sequence(|writer| {
+                write_oid(writer.next(), USER_NOTICE);
+                writer.next().write_sequence(|writer| writer.next().write_utf8_string(notice));
+            });
+        }
+    });
+}
+
+pub(super) fn policies(policies: &[Policy]) -> Extension {
     let value = construct_der(|writer| {
         writer.write_sequence(|writer| {
-            for oid in oids {
-                writer.next().write_sequence(|writer| write_oid(writer.next(), oid));
+            for policy in policies {
+                writer.next().write_sequence(|writer| {
+                    write_oid(writer.next(), &policy.oid);
+                    if !policy.cps.is_empty() || !policy.notice.is_empty() {
+                        write_qualifiers(writer.next(), policy);
+                    }
+                });
             }
         });
     });

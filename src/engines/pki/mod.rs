@@ -14,6 +14,7 @@ mod keys;
 mod list;
 mod names;
 mod ocsp;
+mod policies;
 mod resign;
 mod role;
 mod sans;

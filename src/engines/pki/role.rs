@@ -6,7 +6,7 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use super::key::{Kind, Manner};
-use super::{der, issuer, sans, usage};
+use super::{issuer, policies, sans, usage};
 use crate::clock::Timestamp;
 use crate::framework::{Call, NoParams, Seconds};
 use crate::policy;
@@ -168,11 +168,7 @@ impl Role {
         for oid in &self.ext_key_usage_oids {
             usage::oid(oid)?;
         }
-        for oid in &self.policy_identifiers {
-            der::parse_oid(oid).ok_or_else(|| {
-                Error::BadRequest(format!("policy identifier {oid:?} is not a valid OID"))
-            })?;
-        }
+        policies::parse(&self.policy_identifiers)?;
         if !matches!(self.allowed_other_sans.as_slice(), [all] if all == "*") {
             for allowed in &self.allowed_other_sans {
                 sans::other(allowed).map_err(|why| {

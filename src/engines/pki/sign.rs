@@ -300,8 +300,7 @@ fn finish(
         let nameless = plan.subject == der::name(&[]);
         extensions.push(der::alternative_names(&plan.names, nameless));
     }
-    let policies: Vec<_> =
-        role.policy_identifiers.iter().filter_map(|text| der::parse_oid(text)).collect();
+    let policies = super::policies::parse(&role.policy_identifiers)?;
     if !policies.is_empty() {
         extensions.push(der::policies(&policies));
     }

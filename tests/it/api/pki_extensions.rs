@@ -27,3 +27,17 @@ fn a_name_constraint_that_would_not_hold_is_refused_by_its_field() {
         assert!(told.starts_with(&format!("{field}: {text:?} is no ")), "{told}");
     }
 }
+
+#[test]
+fn a_policy_that_cannot_be_written_is_refused() {
+    let server = server();
+    for (policy, why) in [
+        (json!({"oid": "1.2.3", "cps": "https://bücher.example"}), "ASCII"),
+        (json!({"oid": "1.2.3", "note": "x"}), "alone"),
+        (json!({"notice": "x"}), "not a valid OID"),
+    ] {
+        let told =
+            refused(&server, "roles/x", &json!({"policy_identifiers": format!("[{policy}]")}));
+        assert!(told.contains(why), "{told}");
+    }
+}
