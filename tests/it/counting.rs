@@ -22,12 +22,18 @@ pub(crate) struct Counts {
     pub(crate) read: AtomicUsize,
     /// One of them happens each time a directory has been listed.
     pub(crate) after_lists: Mutex<Vec<BoxFuture<'static, ()>>>,
+    /// Happens before a record is looked up, once `read` has come so far.
+    pub(crate) before_read: Mutex<Option<(usize, BoxFuture<'static, ()>)>>,
 }
 
 impl Counts {
     /// One whose requests are counted here.
     pub(crate) fn server(self: &Arc<Self>) -> Server {
-        Server::through(|log| Arc::new(CountingLog { log, counts: self.clone() }))
+        Server::through(|log| self.log(log))
+    }
+
+    pub(crate) fn log(self: &Arc<Self>, log: Arc<MemoryLog>) -> Arc<dyn ReplicatedLog> {
+        Arc::new(CountingLog { log, counts: self.clone() })
     }
 
     /// The same point, counted here. It tells of no changes: so each revision is looked up.
@@ -58,7 +64,11 @@ struct CountingView {
 
 impl View for CountingView {
     fn get(&self, key: &StoredKey) -> Result<Option<Record>, ViewError> {
-        self.counts.read.fetch_add(1, Ordering::Relaxed);
+        let read = self.counts.read.fetch_add(1, Ordering::Relaxed);
+        let due = self.counts.before_read.lock().unwrap().take_if(|(at, _)| *at <= read);
+        if let Some((_, event)) = due {
+            tokio::task::unconstrained(event).now_or_never().unwrap();
+        }
         self.view.get(key)
     }
 

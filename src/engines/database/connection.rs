@@ -106,8 +106,7 @@ impl Connection {
         call: &mut Call<'_, State>,
         name: &str,
     ) -> Result<(Arc<Self>, Arc<dyn Database>), Error> {
-        let connection = Self::get(call, name)?;
-        let revision = call.storage.peek_revision(&key(name))?;
+        let (connection, revision) = Self::with_revision(call, name)?;
         if let Some(opened) =
             call.state.lock().get(name).filter(|opened| opened.revision == revision)
         {
@@ -117,6 +116,21 @@ impl Connection {
         let opened = Opened { revision, database: database.clone() };
         drop(call.state.lock().insert(name.to_owned(), opened));
         Ok((connection, database))
+    }
+
+    /// Read between two looks at its revision: under that of a later write, an old password would be kept open for good.
+    fn with_revision(
+        call: &mut Call<'_, State>,
+        name: &str,
+    ) -> Result<(Arc<Self>, Revision), Error> {
+        let mut before = None;
+        loop {
+            let connection = Self::get(call, name)?;
+            let revision = call.storage.peek_revision(&key(name))?;
+            if before.replace(revision) == Some(revision) {
+                return Ok((connection, revision));
+            }
+        }
     }
 
     /// # Errors

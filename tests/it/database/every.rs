@@ -82,7 +82,7 @@ pub(super) fn a_user_lives_as_long_as_its_lease(real: &dyn Real) {
 pub(super) fn a_process_that_ends_at_any_step_leaves_no_user(real: &dyn Real) {
     let server = server_of(real);
     for step in 0..2 {
-        let event = |log: &strongroom::log::MemoryLog| log.change_leadership();
+        let event = |log: &MemoryLog| log.change_leadership();
         if step == 0 {
             server.log.before_next_proposal(event);
         } else {

@@ -7,6 +7,7 @@ mod fake;
 mod mariadb;
 mod postgres;
 mod redis;
+mod rewritten;
 mod servers;
 mod static_roles;
 
@@ -14,6 +15,8 @@ use std::sync::Arc;
 
 use serde_json::{Map, Value, json};
 use strongroom::engines::database::{State, engine};
+use strongroom::log::{MemoryLog, ReplicatedLog};
+use strongroom::rng::SystemRng;
 use strongroom::server::{end_leases_now, end_what_is_due};
 
 pub(crate) use fake::{Fake, Mode};
@@ -23,10 +26,16 @@ use crate::lease::core;
 
 /// With a connection `db`, and a role `app`.
 pub(crate) fn server() -> (Server, Arc<Fake>) {
+    server_through(|log| log)
+}
+
+fn server_through(
+    log: impl FnOnce(Arc<MemoryLog>) -> Arc<dyn ReplicatedLog>,
+) -> (Server, Arc<Fake>) {
     let fake = Arc::new(Fake::default());
     let state = State::with(Arc::new(fake::Fakes(fake.clone())));
     let mount = engine().unwrap().mount(state).into();
-    let server = Server::with_mounts(vec![("database/", mount)]);
+    let server = Server::made_of(vec![("database/", mount)], Vec::new(), SystemRng, log);
     // What it reaches is told by its type.
     server.mount("database/", "database", &[]);
     connect(&server);
@@ -66,7 +75,7 @@ pub(crate) fn read(server: &Server, path: &str) -> Map<String, Value> {
 /// Lets the log be changed before the entry after the next.
 pub(crate) fn before_the_second_entry(
     server: &Server,
-    event: impl FnOnce(&strongroom::log::MemoryLog) + Send + 'static,
+    event: impl FnOnce(&MemoryLog) + Send + 'static,
 ) {
     let log = server.log.clone();
     server.log.before_next_proposal(move |_| log.before_next_proposal(event));
