@@ -95,6 +95,14 @@ fn chosen(call: &mut Call<'_>, input: &Revoke) -> Result<(Vec<u8>, Vec<u8>), Err
             let (serial, der) = read.ok_or_else(|| {
                 Error::bad_request("certificate holds no certificate in PEM: send its contents")
             })?;
+            // Revocations are kept by serial number: the other would pass for revoked, and never get into its list.
+            let stored: Option<Stored> = call.storage.get(&path(CERTIFICATES, &serial))?;
+            if stored.is_some_and(|stored| stored.certificate != BASE64.encode(&der)) {
+                return Err(Error::BadRequest(format!(
+                    "this mount has another certificate with serial {}: revoke that by its serial_number",
+                    colons(&serial)
+                )));
+            }
             Ok((serial, der))
         }
     }
@@ -105,8 +113,11 @@ pub(super) fn revoke_one(call: &mut Call<'_>, serial: &[u8], der: &[u8]) -> Resu
     if let Some(revoked) = call.storage.get::<Revoked>(&path(REVOKED, serial))? {
         return Ok(told(revoked.at));
     }
+    let is_stored = call.storage.exists(&path(CERTIFICATES, serial))?;
+    // It may have been deleted because others have its key: what they sign counts for nothing.
+    let former = if is_stored { issuer::former(call)? } else { Vec::new() };
     let mut found = None;
-    for one in issuer::all(call)?.into_iter().chain(issuer::former(call)?) {
+    for one in issuer::all(call)?.into_iter().chain(former) {
         let of_issuer = one.facts()?;
         if issuer::is_signed_by(der, &of_issuer) {
             if of_issuer.serial == facts.serial {
@@ -128,7 +139,7 @@ pub(super) fn revoke_one(call: &mut Call<'_>, serial: &[u8], der: &[u8]) -> Resu
             colons(serial)
         )));
     }
-    if call.storage.get::<Stored>(&path(CERTIFICATES, serial))?.is_none() {
+    if !is_stored {
         certificate::stored(call, serial, der)?;
     }
     let revoked = Revoked { at: call.now, issuer_id: by.id.clone(), not_after: facts.not_after };

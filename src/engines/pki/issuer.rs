@@ -240,7 +240,7 @@ pub(super) fn all(call: &mut Call<'_>) -> Result<Vec<Arc<Issuer>>, Error> {
     all_in(call, ISSUERS)
 }
 
-/// Those that were deleted, without their keys: what they have signed can still be revoked.
+/// Those that were deleted, without their keys: what is stored of theirs can still be revoked.
 ///
 /// # Errors
 /// Where the store cannot be read.

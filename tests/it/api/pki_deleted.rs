@@ -4,7 +4,7 @@ use serde_json::{Value, json};
 use x509_parser::prelude::FromDer as _;
 use x509_parser::revocation_list::CertificateRevocationList;
 
-use super::pki::{raw, ready, refused, server, write};
+use super::pki::{der, raw, ready, refused, server, write};
 
 #[test]
 fn what_a_deleted_issuer_signed_is_revoked_and_listed_once_that_is_back() {
@@ -28,4 +28,28 @@ fn what_a_deleted_issuer_signed_is_revoked_and_listed_once_that_is_back() {
         let (_, list) = CertificateRevocationList::from_der(&list).unwrap();
         assert_eq!(list.iter_revoked_certificates().count(), 2, "{deleted}");
     }
+}
+
+#[test]
+fn who_has_the_key_of_a_deleted_issuer_revokes_nothing_of_another() {
+    let server = ready();
+    let key = rcgen::KeyPair::generate().unwrap();
+    let mut params = rcgen::CertificateParams::default();
+    params.is_ca = rcgen::IsCa::Ca(rcgen::BasicConstraints::Unconstrained);
+    let mut sign = |serial: &[u8]| {
+        params.serial_number = Some(serial.to_vec().into());
+        let signed = params.self_signed(&key).unwrap();
+        json!({"certificate": pem::encode(&pem::Pem::new("CERTIFICATE", signed.der().to_vec()))})
+    };
+    let imported = write(&server, "issuers/import/cert", &sign(&[1]));
+    let leaf =
+        der(&write(&server, "issue/web", &json!({"common_name": "a.example.com"}))["certificate"]);
+    let forged = sign(x509_parser::parse_x509_certificate(&leaf).unwrap().1.raw_serial());
+    write(&server, "revoke", &sign(&[2]));
+    assert!(refused(&server, "revoke", &forged).contains("another certificate"));
+    server
+        .delete(&format!("pki/issuer/{}", imported["imported_issuers"][0].as_str().unwrap()))
+        .unwrap();
+    assert!(refused(&server, "revoke", &forged).contains("another certificate"));
+    assert!(refused(&server, "revoke", &sign(&[3])).contains("no issuer"));
 }
