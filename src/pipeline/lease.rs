@@ -40,7 +40,14 @@ impl Pipeline {
         })?;
         let limits = self.ttl.of(&target.entry.config);
         let now = txn.now();
-        let (owner, expires_at_most) = txn.check(|txn| owner(txn, request, known))?;
+        let (owner, expires_at_most) = txn.check(|txn| {
+            let owner = owner(txn, request, known)?;
+            // An act outside takes its time, and the job may have passed this lease's place.
+            if known.intention.is_some() && is_being_revoked(txn, request, now)? {
+                return Err(super::outside::outrun());
+            }
+            Ok(owner)
+        })?;
         let mut core = txn.core();
         let terms = TtlTerms {
             usual: lease.ttl.as_secs(),
@@ -286,14 +293,18 @@ pub(super) fn may_stand(
     known: &Known,
     issued: Timestamp,
 ) -> Result<bool, Error> {
-    let marks = PrefixMarks::new(&mut txn.core()).all()?;
-    if marks.iter().any(|mark| mark.covers(&request.path, issued)) {
+    if is_being_revoked(txn, request, issued)? {
         return Ok(false);
     }
     match owner(txn, request, known) {
         Err(Error::Denied) => Ok(false),
         found => found.map(|_| true),
     }
+}
+
+fn is_being_revoked(txn: &mut Txn, request: &Request, issued: Timestamp) -> Result<bool, Error> {
+    let marks = PrefixMarks::new(&mut txn.core()).all()?;
+    Ok(marks.iter().any(|mark| mark.covers(&request.path, issued)))
 }
 
 /// The token whose end is to end the lease, and the time that a batch token leaves it.

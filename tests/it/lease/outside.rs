@@ -98,6 +98,20 @@ fn an_act_stands_while_other_prefixes_are_revoked() {
 }
 
 #[test]
+fn an_act_is_undone_that_finds_its_prefix_revoked_since_it_began() {
+    let (server, backend) = server();
+    core(&server, |core| {
+        let mark = PrefixMark { prefix: "db/".into(), issued_until: core.now() };
+        PrefixMarks::new(core).set("job", &mark).unwrap();
+    });
+    assert!(matches!(server.read("db/creds/app"), Err(Error::Unavailable(_))));
+    server.set_time(1);
+    issue(&server, "db/creds/app");
+    work(&server);
+    assert_eq!(backend.users(), ["app-2"]);
+}
+
+#[test]
 fn an_act_that_failed_in_part_is_undone_at_once() {
     for mode in [Mode::Fails, Mode::FailsAfterwards, Mode::Panics] {
         let (server, backend) = server();
