@@ -268,10 +268,12 @@ pub(super) fn get_addressed(
     table: Table,
     path: &str,
 ) -> Result<Option<MountEntry>, Error> {
-    match (table, Table::of(path)) {
-        (Table::Secret, (Table::Auth, local)) if !local.is_empty() => get(call, Table::Auth, local),
-        _ => get(call, table, path),
+    let (of, local) = Table::of(path);
+    // Spelled as policies know it: with one more slash it would pass their `deny`.
+    if of == Table::Auth && !local.is_empty() && call.request.path.starts_with("sys/mounts/auth/") {
+        return get(call, Table::Auth, local);
     }
+    get(call, table, path)
 }
 
 /// As [`get`], of the namespace whose `core/` it is given.

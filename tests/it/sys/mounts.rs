@@ -183,3 +183,18 @@ fn tuning_takes_an_empty_option_away_and_a_default_time_that_the_system_caps() {
     let year = json!({"type": "kv", "config": {"default_lease_ttl": "8760h"}});
     assert!(matches!(server.write("sys/mounts/x", &year), Err(Error::BadRequest(_))));
 }
+
+#[test]
+fn policy_keeps_auth_methods_from_who_tunes_mounts_however_the_path_is_spelled() {
+    let server = Server::new();
+    let rules = r#"path "sys/mounts/*" { capabilities = ["update"] }
+        path "sys/mounts/auth/*" { capabilities = ["deny"] }"#;
+    crate::token::policy(&server, "mounts", rules);
+    let token = crate::token::create(&server, &json!({"policies": "mounts"}));
+    let params = json!({"description": "changed", "path": "auth/token"});
+    for mount in ["auth/token", "/auth/token", "./auth/token", "Auth/token", "none"] {
+        let path = format!("sys/mounts/{mount}/tune");
+        let update = strongroom::request::Operation::Update;
+        assert!(server.send(update, &path, &params, &token).is_err(), "{path}");
+    }
+}
