@@ -1,7 +1,7 @@
 //! The state as it was at one point, while entries go on being applied: for reads that take so long
 //! that something has always changed by their end.
 //!
-//! Nothing is copied, and nobody waits. Whoever applies an entry first gives each pin what the entry
+//! The state is not copied, nor held still. Whoever applies an entry first gives each pin what the entry
 //! replaces (an undo log); a reader looks at the state, and then whether the pin knows better.
 //!
 //! **Invariant:** a pin has what an entry replaces before anybody can read what replaces it. One that has lapsed
