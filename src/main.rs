@@ -1,22 +1,18 @@
 //! Parses arguments, and runs a command or the server.
 
+#[path = "allocator/global.rs"]
+mod allocator;
+
 use std::io::{self, IsTerminal as _};
 use std::process::ExitCode;
 
-use mimalloc::MiMalloc;
 use strongroom::cli::Local;
 use strongroom::cli::env::Env;
 use strongroom::cli::io::Io;
 use strongroom::{cli, crypto, diagnose, serve};
-use zeroizing_alloc::ZeroAlloc;
 
-/// A request makes some two hundred small allocations on several threads: with the system's
-/// allocator a read costs a sixth more processor time.
-///
-/// What is freed is wiped: bodies, tokens and keys leave nothing behind in memory that is given out
-/// again, swapped out or dumped, however many libraries have copied them.
 #[global_allocator]
-static ALLOCATOR: ZeroAlloc<MiMalloc> = ZeroAlloc(MiMalloc);
+static ALLOCATOR: allocator::Allocator = allocator::Allocator;
 
 fn main() -> ExitCode {
     // First of all, before there is a secret to protect.

@@ -304,6 +304,7 @@ const MAY_CALL_FROM_SEALED: &[&str] = &["barrier", "raft", "record", "store"];
 /// Files with `unsafe` code. Each says in an expectation why.
 const MAY_BE_UNSAFE: &[&str] = &[
     "src/allocator.rs",
+    "src/allocator/global.rs",
     "src/allocator/stack.rs",
     "src/allocator/tests.rs",
     "src/cluster/presence.rs",
