@@ -16,6 +16,7 @@ mod config;
 mod counting;
 mod database;
 mod deploy;
+mod function_order;
 mod growth;
 mod harness;
 mod help;
