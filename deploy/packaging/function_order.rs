@@ -1,5 +1,5 @@
 //! Part of `build.rs`: has the linker put the functions that run under load side by side (*function ordering*).
-//! Strewn among the others, they lie on more pages than a processor remembers the addresses of.
+//! Strewn among the others, they lie on thousands of pages, presumably more than the TLB holds.
 //!
 //! `benches/hot` writes the lists. A name that is missing there, or is no longer the program's, costs only speed.
 
@@ -36,6 +36,7 @@ fn script(list: &str) -> String {
 fn probe(rustc: &[String], argument: &str, folder: &Path) -> io::Result<Vec<u8>> {
     let (program, arguments) = rustc.split_first().ok_or(io::ErrorKind::InvalidInput)?;
     let (source, output) = (folder.join("probe.rs"), folder.join("probe"));
+    // With a docstring, for who builds with `-Dmissing-docs`.
     fs::write(&source, "//! Nothing.\nfn main() {}")?;
     let mut command = Command::new(program);
     let done = command.args(arguments).arg(source).args([argument, "-o"]).arg(&output).output()?;
