@@ -30,7 +30,7 @@ pub async fn run_workers(control: Arc<Control>, pipeline: Arc<Pipeline>) {
     let mut known = None;
     let mut stepped = BTreeMap::new();
     loop {
-        roles.mark_unchanged();
+        let is_active = *roles.borrow_and_update() == Role::Active;
         // By its term, not by its role: this node may have ceased to lead and begun again before
         // anyone looked, and another has written in between.
         let leadership = control.consensus.leadership();
@@ -38,6 +38,13 @@ pub async fn run_workers(control: Arc<Control>, pipeline: Arc<Pipeline>) {
             pipeline.forget();
             control.set_active(leadership.is_some());
             known = leadership;
+        }
+        // Every change leads through the lines above, for there may be no other after it.
+        if !is_active {
+            if roles.changed().await.is_err() {
+                return;
+            }
+            continue;
         }
         let (mut first, mut mended) = (First::default(), None);
         let mut turns = Turns::default();
@@ -61,9 +68,6 @@ pub async fn run_workers(control: Arc<Control>, pipeline: Arc<Pipeline>) {
             if tokio::time::timeout(pause, roles.changed()).await.is_ok() {
                 break;
             }
-        }
-        if *roles.borrow() != Role::Active && roles.changed().await.is_err() {
-            return;
         }
     }
 }

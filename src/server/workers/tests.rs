@@ -43,6 +43,25 @@ async fn leadership_that_was_lost_and_won_again_unseen_is_another() {
 }
 
 #[tokio::test]
+async fn one_word_that_it_leads_no_longer_makes_a_node_forget() {
+    let role = watch::Sender::new(Role::Active);
+    let node = node(Arc::new(Again {
+        alone: Arc::default(),
+        term: AtomicU64::new(3),
+        role: role.clone(),
+    }));
+    let workers = Tasks::default();
+    workers.spawn("workers", run_workers(node.control.clone(), node.pipeline.clone()));
+    settled(&role).await;
+    let kept = Arc::downgrade(&mount(&node.pipeline).await);
+    assert_eq!(kept.strong_count(), 1);
+    role.send_replace(Role::Standby(None));
+    settled(&role).await;
+    assert_eq!(kept.strong_count(), 0);
+    workers.abort();
+}
+
+#[tokio::test]
 async fn what_an_active_node_does_first_is_timed_once_and_each_failure_before() {
     let recorder = metrics_exporter_prometheus::PrometheusBuilder::new().build_recorder();
     let _counts = metrics::set_default_local_recorder(&recorder);
@@ -221,7 +240,8 @@ impl Consensus for Again {
     }
 
     fn leadership(&self) -> Option<Leadership> {
-        Some(Leadership { term: self.term.load(Ordering::SeqCst), node: 1 })
+        let term = self.term.load(Ordering::SeqCst);
+        (self.role() == Role::Active).then_some(Leadership { term, node: 1 })
     }
 
     fn progress(&self) -> Option<Progress> {
