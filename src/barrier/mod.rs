@@ -79,6 +79,11 @@ impl Barrier {
         self.cache.sweep();
     }
 
+    /// Drops every plaintext kept: a transaction that began just as the barrier closed may have added some.
+    pub fn clear_cache(&self) {
+        self.cache.clear();
+    }
+
     /// Since it was sealed last, or made.
     pub fn since_closed(&self) -> Duration {
         self.closed.lock().unwrap_or_else(PoisonError::into_inner).elapsed()

@@ -38,6 +38,12 @@ impl Control {
         *self.migration.lock().unwrap_or_else(PoisonError::into_inner) = Some(migration);
     }
 
+    /// Asks under the lock: whoever unseals opens the barrier first, and must not lose what follows.
+    pub(super) fn forget_migration_if_sealed(&self) {
+        let mut migration = self.migration.lock().unwrap_or_else(PoisonError::into_inner);
+        migration.take_if(|_| self.barrier.is_sealed());
+    }
+
     /// On the active node: moves to the seals of the configuration where that was authorised, and
     /// wraps anew where they are others than those that have wrapped.
     ///

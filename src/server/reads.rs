@@ -1,16 +1,13 @@
 //! Reads on a node that does not lead, and what a client has seen before.
 
 use std::sync::Arc;
-use std::time::Duration;
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 
 use super::Node;
 use super::consensus::{Consensus, Role};
-use super::control::Control;
 use super::service::Service;
-use crate::pipeline::Pipeline;
 use crate::request::{Error, Reply, Request};
 
 impl Node {
@@ -70,19 +67,6 @@ impl Service {
     }
 }
 
-/// Drops what reads have left in memory once this node is sealed. Runs until dropped.
-pub(super) async fn forget_reads(control: Arc<Control>, reader: Arc<Pipeline>) {
-    let mut was_sealed = true;
-    loop {
-        let is_sealed = control.barrier.is_sealed();
-        if is_sealed && !was_sealed {
-            reader.forget();
-        }
-        was_sealed = is_sealed;
-        tokio::time::sleep(PAUSE).await;
-    }
-}
-
 /// What a client was told in `X-Vault-Index`. Clients compare two of them, so it is written as
 /// Vault does. It has no MAC, because it gives nothing: who makes one up is refused.
 #[derive(Debug, Eq, PartialEq)]
@@ -124,8 +108,6 @@ const INDEX: &str = "x-vault-index";
 
 /// As Vault's clients send it where the active node alone is to answer.
 const FORWARD: &str = "x-vault-forward";
-
-const PAUSE: Duration = Duration::from_secs(1);
 
 #[cfg(test)]
 mod tests;

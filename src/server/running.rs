@@ -13,7 +13,6 @@ use super::entrance::Entrance;
 use super::log::log;
 use super::metrics::{register_listener, watch_leadership};
 use super::notify::{Life, Notify, tell};
-use super::reads::forget_reads;
 use super::signals::{Signals, Told};
 use super::sweeping::sweep_caches;
 use super::wiping::wipe_while_sealed;
@@ -114,12 +113,9 @@ impl Running {
         tasks.spawn("schedules", run_schedules(node.control.clone(), node.pipeline.clone()));
         tasks.spawn("usage", count_usage(node.control.clone(), node.pipeline.clone()));
         tasks.spawn("cache", sweep_caches(node.control.clone()));
-        tasks.spawn("wiping", wipe_while_sealed(node.control.clone()));
+        tasks.spawn("wiping", wipe_while_sealed(node.service.clone()));
         tasks.spawn("cors", watch_cors(node.control.clone(), cors));
         entrance.open(node.service.clone());
-        if let Some(reader) = node.service.reader.get() {
-            tasks.spawn("reads", forget_reads(node.control.clone(), reader.clone()));
-        }
         let _port = Port(node.control.clone());
         Self { node, listeners, tasks, _port }
     }
