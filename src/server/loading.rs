@@ -34,9 +34,11 @@ impl Control {
     ///
     /// # Errors
     /// [`Error::BadRequest`] where it is no whole snapshot or of other keys, or one is loaded.
+    /// [`Error::Unavailable`] where this node has ceased to lead meanwhile.
     pub(super) async fn load_snapshot(&self, body: BodyChunks) -> Result<Reply, Error> {
         let node = self.replicated()?;
         let _turn = node.restores.turn()?;
+        let leadership = self.consensus.leadership().ok_or(Error::NotActive)?;
         if let Some(past) = self.past.current(self.now()) {
             let id = &past.facts.id;
             let text = format!("the snapshot {id} is loaded already: unload it first");
@@ -72,6 +74,11 @@ impl Control {
         if self.barrier.is_sealed() {
             self.past.clear();
             return Err(Error::Sealed);
+        }
+        if self.consensus.leadership() != Some(leadership) {
+            self.past.clear();
+            let text = "the active node changed while the snapshot was loaded: load it again";
+            return Err(Error::Unavailable(text.into()));
         }
         tracing::info!(id = facts.id, "a snapshot is loaded: secrets can be read from it");
         shown_past(&facts)

@@ -3,12 +3,14 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use futures_util::{FutureExt as _, StreamExt as _};
 use serde_json::{Value, json};
 use strongroom::http::{Answer, Handler as _, Upload};
 use strongroom::request::wire::with_data_read;
 use strongroom::request::{Body, Error, Operation, Request};
 use strongroom::secret::Secret;
 use strongroom::server::Entrance;
+use tokio::sync::oneshot;
 
 use super::restore::whole;
 use super::{Node, backup, founded, three, until};
@@ -16,6 +18,10 @@ use super::{Node, backup, founded, three, until};
 const LOAD: &str = "sys/storage/raft/snapshot-load";
 
 async fn load(node: &Node, root: &str, archive: &[u8]) -> Result<Value, Error> {
+    upload(node, root, Upload::new(whole(archive))).await
+}
+
+async fn upload(node: &Node, root: &str, archive: Upload) -> Result<Value, Error> {
     let entrance = Entrance::default();
     entrance.open(node.running.node.service.clone());
     let request = Request {
@@ -24,7 +30,7 @@ async fn load(node: &Node, root: &str, archive: &[u8]) -> Result<Value, Error> {
         token: Some(Arc::new(Secret::new(root.to_owned()))),
         ..Request::default()
     };
-    let Answer { outcome, .. } = entrance.handle(request, Some(Upload::new(whole(archive)))).await;
+    let Answer { outcome, .. } = entrance.handle(request, Some(archive)).await;
     match with_data_read(outcome?).unwrap().body {
         Body::Data(data) => Ok(Value::Object(data)),
         other => panic!("{other:?}"),
@@ -186,4 +192,25 @@ async fn it_takes_the_capability_on_both_paths_and_a_seal_ends_it() {
     node.unseal(&share).await.unwrap();
     until("it serves", async || ask(&node, &root, "one/mine", None).await.is_ok()).await;
     assert!(ask(&node, &root, "one/mine", Some(&id)).await.is_err());
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_node_that_ceases_to_lead_while_a_snapshot_comes_does_not_load_it() {
+    let ([a, _b, _c], _, root) = Box::pin(three()).await;
+    let archive = whole(&backup::ask(&a, &root).await.unwrap());
+    let ((ask, asked), (release, released)) = (oneshot::channel(), oneshot::channel());
+    let held = async move {
+        ask.send(()).unwrap();
+        released.await.unwrap();
+        archive
+    };
+    let step_down = async {
+        asked.await.unwrap();
+        a.write("sys/step-down", &root, json!({})).await.unwrap();
+        until("a standby", async || a.read("sys/leader").await.1["is_self"] == false).await;
+        release.send(()).unwrap();
+    };
+    let loading = upload(&a, &root, Upload::new(held.flatten_stream().boxed()));
+    let (loaded, ()) = tokio::join!(Box::pin(loading), Box::pin(step_down));
+    assert!(loaded.unwrap_err().to_string().contains("load it again"));
 }
