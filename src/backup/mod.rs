@@ -10,7 +10,7 @@ mod place;
 pub use check::{Checked, Kinds, Opened, deep, walk};
 pub use place::{Place, PlaceError, S3, Storage, WriteArchive};
 
-use std::io::{self, BufRead, Read, Write};
+use std::io::{self, BufRead, Read, Seek as _, Write};
 use std::path::Path;
 
 use flate2::Compression;
@@ -110,7 +110,8 @@ impl From<store::Error> for Error {
     }
 }
 
-/// Writes the archive of a snapshot file. `seal` seals the checksums.
+/// Writes the archive of a snapshot file. `seal` seals the checksums, and is dropped with its keys before
+/// the first byte is written: whoever takes `output` slowly must not keep them in a node that is sealed meanwhile.
 ///
 /// # Errors
 /// Where the file cannot be read, or `output` written.
@@ -121,16 +122,17 @@ pub fn write(
 ) -> io::Result<()> {
     let info = store::inspect(state).map_err(io::Error::other)?;
     let meta = serde_json::to_vec(&Meta::of(&info))?;
+    let mut state = std::fs::File::open(state)?;
+    let (digest, _) = copy(&mut state, io::sink()).map_err(io::Error::other)?;
+    state.rewind()?;
+    let sums = checksums(&Sha256::digest(&meta).into(), &digest);
+    let sealed = seal(&sums)?;
     // The state is ciphertext, which does not shrink.
     let mut archive = tar::Builder::new(GzEncoder::new(output, Compression::none()));
     let mtime = info.time.seconds();
     append(&mut archive, META, mtime, meta.len() as u64, meta.as_slice())?;
-    let file = std::fs::File::open(state)?;
-    let mut state = Hashing { inner: file, hash: Sha256::new(), bytes: 0 };
-    append(&mut archive, STATE, mtime, info.bytes, &mut state)?;
-    let sums = checksums(&Sha256::digest(&meta).into(), &state.hash.finalize().into());
+    append(&mut archive, STATE, mtime, info.bytes, state)?;
     append(&mut archive, SUMS, mtime, sums.len() as u64, sums.as_slice())?;
-    let sealed = seal(&sums)?;
     append(&mut archive, SEALED_SUMS, mtime, sealed.len() as u64, sealed.as_slice())?;
     archive.into_inner()?.finish()?.flush()
 }

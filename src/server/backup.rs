@@ -91,8 +91,9 @@ impl Control {
         let (sender, receiver) = mpsc::channel(CHUNKS_AHEAD);
         drop(tokio::task::spawn_blocking(move || {
             let mut output = Chunks { sender, chunk: BytesMut::new() };
-            let seal =
-                |sums: &[u8]| keyring.seal_checksums(rng.as_ref(), sums).map_err(io::Error::other);
+            let seal = move |sums: &[u8]| {
+                keyring.seal_checksums(rng.as_ref(), sums).map_err(io::Error::other)
+            };
             let written = backup::write(&mut output, file.path(), seal);
             written_whole.store(written.is_ok(), Ordering::Release);
             if let Err(error) = written {

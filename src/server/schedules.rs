@@ -243,8 +243,9 @@ impl Turn {
         })?;
         let rng = self.control.shared_rng();
         let write: WriteArchive = Box::new(move |output| {
-            let seal =
-                |sums: &[u8]| keyring.seal_checksums(rng.as_ref(), sums).map_err(io::Error::other);
+            let seal = move |sums: &[u8]| {
+                keyring.seal_checksums(rng.as_ref(), sums).map_err(io::Error::other)
+            };
             backup::write(output, exported.path(), seal)
         });
         let saved = place.save(name, scratch.path(), write).await;
