@@ -25,6 +25,8 @@ use super::timeouts::{Activity, Deadline, Watched};
 #[derive(Clone, Copy, Debug, Eq, Ord, PartialEq, PartialOrd)]
 pub(super) enum Phase {
     Serve,
+    /// As [`Self::Serve`], but each time that it is said, those end that have carried a request by then.
+    Shed,
     /// Finish what is at work, take nothing new.
     Drain,
     /// End at once.
@@ -164,11 +166,15 @@ async fn serve<I: Read + Write + Send + Unpin + 'static>(
                 _ => return,
             },
             changed = phase.changed() => {
-                if changed.is_err() || *phase.borrow_and_update() != Phase::Serve {
+                if changed.is_err() || *phase.borrow_and_update() >= Phase::Drain {
                     connection.as_mut().graceful_shutdown();
                     // The listener's own deadline ends it from here on.
                     let _ended = connection.as_mut().await;
                     return;
+                }
+                if !closing && activity.is_used() {
+                    closing = true;
+                    connection.as_mut().graceful_shutdown();
                 }
             }
         }

@@ -1,9 +1,11 @@
 //! Sockets, and the connections that come from them.
 
+use std::convert::Infallible;
 use std::fmt;
 use std::io;
 use std::net::SocketAddr;
 use std::path::PathBuf;
+use std::pin::pin;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -98,7 +100,7 @@ impl Listener {
         let tls = settings.tls.clone().map(|tls| Tls::load(tls, clock)).transpose()?.map(Arc::new);
         let (socket, address) = bind(&settings.address).await?;
         let (alive, ended) = mpsc::channel(1);
-        let (phase, phases) = watch::channel(Phase::Serve);
+        let phase = watch::Sender::new(Phase::Serve);
         let connections = settings.connections_max.clamp(1, Semaphore::MAX_PERMITS);
         let service = Service {
             tls: tls.clone(),
@@ -114,7 +116,7 @@ impl Listener {
         };
         let (probes, probed) = mpsc::channel(1);
         let connections = Arc::new(Semaphore::new(connections));
-        let accepting = accept(socket, Arc::new(service), connections, phases, probed);
+        let accepting = accept(socket, Arc::new(service), connections, phase.clone(), probed);
         #[expect(clippy::disallowed_methods, reason = "ends with the listener, by its phase")]
         let _accepting = tokio::spawn(accepting);
         tracing::info!(%address, tls = tls.is_some(), "listening");
@@ -181,12 +183,14 @@ async fn accept(
     socket: Socket,
     service: Arc<Service>,
     connections: Arc<Semaphore>,
-    mut phase: watch::Receiver<Phase>,
+    phases: watch::Sender<Phase>,
     mut probes: mpsc::Receiver<oneshot::Sender<()>>,
 ) {
+    let mut phase = phases.subscribe();
+    let mut shedding = pin!(shed_while_sealed(service.handler.as_ref(), &phases));
     loop {
         let accepted = tokio::select! {
-            _ = phase.wait_for(|phase| *phase != Phase::Serve) => {
+            _ = phase.wait_for(|phase| *phase >= Phase::Drain) => {
                 // A socket's file goes before anyone is told that the listener has ended: the process may end
                 // at once then.
                 drop(socket);
@@ -197,6 +201,7 @@ async fn accept(
                 let _answered = probe.send(());
                 continue;
             }
+            never = &mut shedding => match never {},
             accepted = next(&socket) => accepted,
         };
         let accepted = match accepted {
@@ -219,6 +224,18 @@ async fn accept(
 enum Accepted {
     Tcp(tokio::net::TcpStream, SocketAddr),
     Unix(tokio::net::UnixStream),
+}
+
+/// Not at once: a request that crosses with the end of its connection is an error to its client. So those in use
+/// get the time to be told in an answer.
+async fn shed_while_sealed(handler: &dyn Handler, phases: &watch::Sender<Phase>) -> Infallible {
+    loop {
+        let was_sealed = handler.is_sealed();
+        sleep(SHED_PAUSE).await;
+        if was_sealed && handler.is_sealed() {
+            phases.send_modify(|phase| *phase = Phase::Shed.max(*phase));
+        }
+    }
 }
 
 async fn next(socket: &Socket) -> io::Result<Accepted> {
@@ -271,6 +288,8 @@ fn refuse(accepted: Accepted, service: &Service) {
 
 /// Of all request bodies that are being read or worked on, together.
 const BODIES_BYTES_MAX: u64 = 512 * 1024 * 1024;
+
+const SHED_PAUSE: Duration = Duration::from_secs(2);
 
 const ACCEPT_PAUSE: Duration = Duration::from_millis(100);
 

@@ -55,6 +55,11 @@ pub trait Handler: Send + Sync {
         false
     }
 
+    /// While it is, no connection is kept that has carried a request: its buffers still hold tokens and values.
+    fn is_sealed(&self) -> bool {
+        false
+    }
+
     /// How the body of a request for `path` (no `/v1/`, no leading slash) is to be read.
     fn body_rule(&self, path: &str) -> BodyRule;
 

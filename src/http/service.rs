@@ -323,6 +323,8 @@ impl Service {
         headers.entry(header::CACHE_CONTROL).or_insert(HeaderValue::from_static("no-store"));
         if form.is_http2 {
             headers.remove(header::CONNECTION);
+        } else if self.handler.is_sealed() {
+            headers.insert(header::CONNECTION, HeaderValue::from_static("close"));
         }
         response
     }

@@ -30,6 +30,8 @@ struct State {
     multiplexed: bool,
     /// The last answer came before all of its request was read.
     is_cut_off: bool,
+    /// It has carried a request.
+    is_used: bool,
 }
 
 /// When a connection has had its time, and for what.
@@ -48,6 +50,7 @@ impl Activity {
             head_since: None,
             multiplexed: false,
             is_cut_off: false,
+            is_used: false,
         };
         Arc::new(Self {
             state: Mutex::new(state),
@@ -70,9 +73,14 @@ impl Activity {
     pub(super) fn begin(self: &Arc<Self>) -> InFlight {
         let mut state = self.state();
         state.in_flight += 1;
+        state.is_used = true;
         state.head_since = None;
         self.in_flight.increment(1.0);
         InFlight(Arc::clone(self))
+    }
+
+    pub(super) fn is_used(&self) -> bool {
+        self.state().is_used
     }
 
     pub(super) fn multiplexed(&self) {

@@ -38,6 +38,10 @@ impl Handler for Entrance {
         })
     }
 
+    fn is_sealed(&self) -> bool {
+        self.0.get().is_some_and(|service| service.control.barrier.is_sealed())
+    }
+
     fn body_rule(&self, path: &str) -> BodyRule {
         // No deadline: it takes as long as there is state to send or to take.
         let all = [SNAPSHOT, SNAPSHOT_FORCE, SNAPSHOT_LOAD];

@@ -1,6 +1,8 @@
 """What a node still has in its memory once it is sealed."""
 
 import concurrent.futures
+import gzip
+import json
 import tempfile
 import threading
 
@@ -36,6 +38,30 @@ class SealedMemory(Case):
                 stop.set()
             for writer in writers:
                 writer.result()
+
+    def test_nothing_readable_is_left_by_connections_that_clients_keep(self):
+        node = self.cluster(count=1).active()
+        secrets = self.use(node)
+        self.keep_open(node, "PUT", f"kv/{PATH}", json.dumps({"k": VALUE})).read()
+        self.assert_sealing_wipes(node, secrets)
+
+    def test_no_key_is_left_by_a_snapshot_that_is_taken_slowly(self):
+        node = self.cluster(count=1).active()
+        keys = Memory(node.process).locked_keys()
+        # More than sockets and queues hold.
+        for number in range(40):
+            self.expect(node.write(f"kv/{PATH}/{number}", {"k": "x" * 500_000}), 204)
+        download = self.keep_open(node, "GET", "sys/storage/raft/snapshot")
+        self.assert_sealing_wipes(node, keys | {PATH.encode()})
+        self.assertIn(b"SHA256SUMS.sealed", gzip.decompress(download.read()))
+
+    def keep_open(self, node, method, path, body=None):
+        connection = node.connection()
+        self.addCleanup(connection.close)
+        connection.request(method, f"/v1/{path}", body, {"X-Vault-Token": node.token})
+        response = connection.getresponse()
+        self.assertIn(response.status, (200, 204))
+        return response
 
     def cluster(self, count):
         folder = tempfile.mkdtemp(dir=self.folder)

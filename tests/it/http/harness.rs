@@ -3,6 +3,7 @@
 use std::io::{Read as _, Write as _};
 use std::net::{SocketAddr, TcpStream};
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use bytes::Bytes;
@@ -23,14 +24,23 @@ pub(super) struct Echo {
     pub(super) gate: Arc<Semaphore>,
     /// What `wait` has come to: `begun`, then `ended`.
     pub(super) events: mpsc::UnboundedSender<&'static str>,
+    /// From a request for `seal` to one for `unseal`.
+    is_sealed: AtomicBool,
 }
 
 impl Handler for Echo {
+    fn is_sealed(&self) -> bool {
+        self.is_sealed.load(Ordering::SeqCst)
+    }
+
     fn body_rule(&self, path: &str) -> BodyRule {
         if path == "upload" { BodyRule::Streamed } else { BodyRule::Parameters }
     }
 
     fn handle(&self, request: Request, upload: Option<Upload>) -> BoxFuture<'static, Answer> {
+        if matches!(request.path.as_str(), "seal" | "unseal") {
+            self.is_sealed.store(request.path == "seal", Ordering::SeqCst);
+        }
         let gate = Arc::clone(&self.gate);
         let events = self.events.clone();
         Box::pin(async move {
@@ -109,7 +119,7 @@ impl Server {
         adjust(&mut settings);
         let gate = Arc::new(Semaphore::new(0));
         let (sender, events) = mpsc::unbounded_channel();
-        let handler = Echo { gate: Arc::clone(&gate), events: sender };
+        let handler = Echo { gate: Arc::clone(&gate), events: sender, is_sealed: false.into() };
         let listener = Listener::start(
             settings,
             Arc::new(handler),

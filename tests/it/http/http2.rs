@@ -51,6 +51,21 @@ async fn requests_share_a_connection() {
 }
 
 #[tokio::test]
+async fn a_sealed_node_ends_a_connection_once_its_requests_are_answered() {
+    let mut server = Server::start(|_| {}).await;
+    let (mut busy, busy_ended) = connect(&server).await;
+    let (mut idle, idle_ended) = connect(&server).await;
+    let slow = busy.send_request(request("GET", "/v1/wait", ""));
+    assert_eq!(server.events.recv().await, Some("begun"));
+    text(idle.send_request(request("PUT", "/v1/seal", "")).await.unwrap()).await;
+    let soon = |ended| tokio::time::timeout(Duration::from_secs(60), ended);
+    assert!(soon(idle_ended).await.is_ok());
+    server.gate.add_permits(1);
+    assert_eq!(slow.await.unwrap().status(), 200);
+    assert!(soon(busy_ended).await.is_ok());
+}
+
+#[tokio::test]
 async fn a_refusal_has_no_header_of_the_connection() {
     let server = Server::start(|settings| settings.body_bytes_max = Some(1)).await;
     let (mut sender, _ended) = connect(&server).await;

@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use strongroom::http::{Address, BoundAddress, UnixSettings};
 
-use super::harness::{Server, blocking};
+use super::harness::{Client, Server, blocking};
 
 #[tokio::test]
 async fn a_client_that_hangs_up_stops_nothing() {
@@ -20,6 +20,23 @@ async fn a_client_that_hangs_up_stops_nothing() {
     assert_eq!(server.get("/v1/a").await.status, 200);
     server.gate.add_permits(1);
     assert_eq!(server.events.recv().await, Some("ended"));
+}
+
+#[tokio::test]
+async fn a_sealed_node_keeps_only_connections_that_have_carried_nothing() {
+    let server = Server::start(|_| {}).await;
+    let [mut spare, mut idle, mut sealing] = [(); 3].map(|()| server.connect());
+    let is_kept = |client: &mut Client, path: &str| {
+        client.send(format!("GET /v1/{path} HTTP/1.1\r\nHost: x\r\n\r\n").as_bytes());
+        client.response().header("connection") != Some("close")
+    };
+    blocking(move || {
+        assert!(is_kept(&mut idle, "a"));
+        assert!(!is_kept(&mut sealing, "seal"));
+        assert_eq!([sealing.rest(), idle.rest()], ["", ""]);
+        assert!(is_kept(&mut spare, "unseal") && is_kept(&mut spare, "a"));
+    })
+    .await;
 }
 
 #[tokio::test]
