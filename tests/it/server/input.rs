@@ -1,11 +1,9 @@
 //! What clients send that they should not, and the listener that has no address.
 
-use std::io::{Read as _, Write as _};
-use std::net::TcpStream;
 use std::os::unix::fs::PermissionsExt as _;
 use std::os::unix::net::UnixStream;
 
-use super::process::{DEADLINE, Process, command, exchange, exchange_over, get};
+use super::process::{DEADLINE, Process, command, exchange, exchange_over, get, hanging};
 
 fn server(keys: &str) -> (Process, String, tempfile::TempDir) {
     let folder = tempfile::tempdir().unwrap();
@@ -49,16 +47,7 @@ fn requests_that_cannot_be_served_are_answered_and_the_server_goes_on() {
 #[test]
 fn connections_beyond_the_most_are_told_so() {
     let (_process, address, _folder) = server("max_connections = 2");
-    let mut open = Vec::new();
-    for _ in 0..2 {
-        let mut stream = TcpStream::connect(&address).unwrap();
-        stream.set_read_timeout(Some(DEADLINE)).unwrap();
-        stream.write_all(b"GET /v1/sys/seal-status HTTP/1.1\r\nHost: h\r\n\r\n").unwrap();
-        let mut start = [0; 12];
-        stream.read_exact(&mut start).unwrap();
-        assert_eq!(&start, b"HTTP/1.1 200");
-        open.push(stream);
-    }
+    let _open = [hanging(&address), hanging(&address)];
     let answer = exchange(&address, b"");
     assert!(answer.starts_with("HTTP/1.1 503 "), "{answer}");
     assert!(answer.contains("too many connections"), "{answer}");

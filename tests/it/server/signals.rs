@@ -2,7 +2,6 @@
 
 use std::fs;
 use std::io::{Read as _, Write as _};
-use std::net::TcpStream;
 use std::path::Path;
 use std::sync::Arc;
 
@@ -11,7 +10,7 @@ use strongroom::clock::SystemClock;
 use strongroom::http::{BoundAddress, Tls, TlsSettings};
 use strongroom::server::CertificateWatch;
 
-use super::process::{DEADLINE, Process};
+use super::process::{Process, hanging};
 
 fn write_pair(folder: &Path) {
     let key = rcgen::KeyPair::generate().unwrap();
@@ -96,20 +95,6 @@ fn certificates_are_read_again_when_their_files_change() {
     fs::remove_file(path("a.key")).unwrap();
     watch.look();
     assert_eq!(tls.certificate(), third);
-}
-
-/// A connection whose request never gets whole keeps the server waiting for it.
-fn hanging(address: &str) -> TcpStream {
-    let mut stream = TcpStream::connect(address).unwrap();
-    stream.set_read_timeout(Some(DEADLINE)).unwrap();
-    let head = "PUT /v1/sys/unseal HTTP/1.1\r\nHost: h\r\nContent-Length: 16\r\n\
-                Expect: 100-continue\r\n\r\n";
-    stream.write_all(head.as_bytes()).unwrap();
-    // It has been read: the server asks for the body.
-    let mut answer = [0; 12];
-    stream.read_exact(&mut answer).unwrap();
-    assert_eq!(&answer, b"HTTP/1.1 100");
-    stream
 }
 
 #[test]
