@@ -53,6 +53,7 @@ class SealedMemory(Case):
             self.expect(node.write(f"kv/{PATH}/{number}", {"k": "x" * 500_000}), 204)
         download = self.keep_open(node, "GET", "sys/storage/raft/snapshot")
         self.assert_sealing_wipes(node, keys | {PATH.encode()})
+        # Else the keys went only because the node gave up on this client.
         self.assertIn(b"SHA256SUMS.sealed", gzip.decompress(download.read()))
 
     def keep_open(self, node, method, path, body=None):
