@@ -5,7 +5,7 @@ use std::sync::{Arc, Mutex};
 
 use futures_util::FutureExt as _;
 use serde_json::{Value, json};
-use strongroom::request::{Error, Operation, Request};
+use strongroom::request::{Error, Operation, Params, Request};
 use strongroom::secret::Secret;
 
 use crate::counting::Counts;
@@ -106,7 +106,7 @@ fn a_prefix_is_revoked_and_tokens_are_tidied_while_tokens_are_made_or_renewed() 
             let bad = auth(server.write("auth/token/create/bad", &json!({"ttl": "1h"})).unwrap());
             let good = create(&server, &terms);
             let params = if rival.ends_with("renew") { json!({"token": good}) } else { terms };
-            let left = before_entries(&server, rival, &params);
+            let left = before_entries(&server, rival, || params.clone());
             server.write(job, &Value::Null).unwrap();
             work_off(&server);
             assert_eq!(RIVALS - left(), 2, "{job}, {rival}: an entry files the job, one does it");
@@ -118,15 +118,57 @@ fn a_prefix_is_revoked_and_tokens_are_tidied_while_tokens_are_made_or_renewed() 
 
 #[test]
 fn certificates_are_tidied_while_others_are_issued() {
+    let (server, name) = with_authority();
+    let left = before_entries(&server, "pki/issue/any", || name.clone());
+    server.write("pki/tidy", &json!({"tidy_cert_store": true})).unwrap();
+    assert_eq!(RIVALS - left(), 1);
+}
+
+#[test]
+fn revoked_certificates_are_looked_through_while_others_are_revoked() {
+    let (server, name) = with_authority();
+    let left = before_entries(&server, "pki/revoke", || {
+        let issued = data(server.write("pki/issue/any", &name).unwrap());
+        json!({"serial_number": issued["serial_number"]})
+    });
+    server.write("pki/tidy", &json!({"tidy_revoked_certs": true})).unwrap();
+    assert_eq!(RIVALS - left(), 1);
+}
+
+/// And what its role `any` issues for.
+fn with_authority() -> (Server, Value) {
     let server = Server::new();
     server.mount("pki/", "pki", &[]);
     let name = json!({"common_name": "a.test", "key_type": "ec"});
     server.write("pki/root/generate/internal", &name).unwrap();
     let role = json!({"allow_any_name": true, "key_type": "ec", "ttl": "1h"});
     server.write("pki/roles/any", &role).unwrap();
-    let left = before_entries(&server, "pki/issue/any", &name);
-    server.write("pki/tidy", &json!({"tidy_cert_store": true})).unwrap();
-    assert_eq!(RIVALS - left(), 1);
+    (server, name)
+}
+
+#[test]
+fn secret_ids_are_tidied_while_others_are_made_or_used() {
+    let (role, draw) = ("auth/approle/role/app", "auth/approle/role/app/secret-id");
+    for rival in [draw, "auth/approle/login"] {
+        let server = Server::new();
+        server.write("sys/auth/approle", &json!({"type": "approle"})).unwrap();
+        server.write(role, &json!({"role_id": "app", "secret_id_num_uses": 1000})).unwrap();
+        let [brief, lasting] =
+            [60, 6000].map(|ttl| data(server.write(draw, &json!({"ttl": ttl})).unwrap()));
+        server.set_time(200);
+        let params = json!({"role_id": "app", "secret_id": lasting["secret_id"]});
+        let is_listed = |id: &Params| {
+            let listed = data(server.list(&format!("{draw}/")).unwrap());
+            listed["keys"].as_array().unwrap().contains(&id["secret_id_accessor"])
+        };
+        assert!(is_listed(&brief));
+        let left = before_entries(&server, rival, || params.clone());
+        server.write("auth/approle/tidy/secret-id", &Value::Null).unwrap();
+        work_off(&server);
+        // One more where a new one comes into the directory that is taken away.
+        assert!(RIVALS - left() <= 3, "{rival}: an entry files the job, one does it");
+        assert!(is_listed(&lasting) && !is_listed(&brief), "{rival}");
+    }
 }
 
 #[test]
@@ -144,9 +186,9 @@ fn a_step_of_a_prefix_is_bounded_however_many_leases_it_passes_over() {
     assert!((20_000..21_000).contains(&counts.listed.load(Ordering::Relaxed)));
 }
 
-/// This write comes before each of the next entries. Tells how many are left.
-fn before_entries(server: &Server, path: &str, params: &Value) -> impl Fn() -> usize + use<> {
-    let start = |_| Box::pin(server.start(Operation::Update, path, params, &server.root));
+/// Such a write comes before each of the next entries. Tells how many are left.
+fn before_entries(server: &Server, path: &str, params: impl Fn() -> Value) -> impl Fn() -> usize {
+    let start = |_| Box::pin(server.start(Operation::Update, path, &params(), &server.root));
     let left = Arc::new(Mutex::new((0..RIVALS).map(start).collect::<Vec<_>>()));
     let next = left.clone();
     let event = move |_| drop(next.lock().unwrap().remove(0).now_or_never().unwrap().unwrap());

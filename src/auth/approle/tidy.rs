@@ -99,13 +99,23 @@ pub fn tidy_step(
             if ids_left == 0 {
                 break;
             }
-            let Some(looked_at) = at.go_on(scope, ids_left, now)? else {
+            let Some(found) = scope.peek(|scope| at.go_on(scope, ids_left))? else {
                 return Ok(None);
             };
-            ids_left = ids_left.saturating_sub(looked_at);
+            for digest in &found.digests {
+                end_expired(scope, &found.role_uuid, digest, now)?;
+            }
+            ids_left = ids_left.saturating_sub(found.digests.len());
         }
         Ok(Some(at.text()))
     })
+}
+
+/// Some secret ids of one role.
+#[derive(Default)]
+struct Found {
+    role_uuid: String,
+    digests: Vec<String>,
 }
 
 /// How far tidying has come, in the store's own order: going on costs the same wherever that is.
@@ -133,14 +143,9 @@ impl Place {
         format!("{}{slash}{}{}", self.role, self.bucket, self.digest)
     }
 
-    /// Looks at up to `ids_max` of a directory, or moves on to the next role; how many it has
-    /// looked at. `None` where there are no more roles.
-    fn go_on(
-        &mut self,
-        scope: &mut Scope<'_>,
-        ids_max: usize,
-        now: Timestamp,
-    ) -> Result<Option<usize>, Error> {
+    /// Passes up to `ids_max` of a directory, or moves on to the next role. `None` where there are
+    /// no more roles.
+    fn go_on(&mut self, scope: &mut Scope<'_>, ids_max: usize) -> Result<Option<Found>, Error> {
         if self.bucket.is_empty() {
             let after = Some(self.role.as_str()).filter(|name| !name.is_empty());
             let Some(name) = scope.page("role", after, 1)?.names.pop() else {
@@ -151,19 +156,17 @@ impl Place {
         let Some(role) = scope.get_shared::<Role>(&role_key(&self.role))? else {
             self.bucket.clear();
             self.digest.clear();
-            return Ok(Some(0));
+            return Ok(Some(Found::default()));
         };
         let directory = secret_ids_directory(&role.uuid);
-        let mut looked_at = 0;
+        let mut digests = Vec::new();
         let mut is_last = true;
         if !self.bucket.is_empty() {
             let after = Some(self.digest.as_str()).filter(|name| !name.is_empty());
             let page = scope.page(&format!("{directory}/{}", self.bucket), after, ids_max)?;
-            looked_at = page.names.len();
-            is_last = page.is_last;
-            for digest in page.names {
-                end_expired(scope, &role.uuid, &digest, now)?;
-                self.digest = digest;
+            (digests, is_last) = (page.names, page.is_last);
+            if let Some(last) = digests.last() {
+                self.digest.clone_from(last);
             }
         }
         if is_last {
@@ -171,7 +174,7 @@ impl Place {
             self.bucket = scope.page(&directory, after, 1)?.names.pop().unwrap_or_default();
             self.digest.clear();
         }
-        Ok(Some(looked_at))
+        Ok(Some(Found { role_uuid: role.uuid.clone(), digests }))
     }
 }
 
@@ -181,12 +184,16 @@ fn end_expired(
     digest: &str,
     now: Timestamp,
 ) -> Result<(), Error> {
-    match secret_id(scope, role_uuid, digest)? {
-        Some(secret) if secret.has_expired(now) => {
-            delete_secret_id(scope, role_uuid, digest, &secret)
-        }
-        _ => Ok(()),
+    let expired = |scope: &mut Scope<'_>| {
+        secret_id(scope, role_uuid, digest).map(|id| id.filter(|id| id.has_expired(now)))
+    };
+    // Logins keep changing those that live: only one that is to go is read as a condition of the step.
+    if scope.peek(expired)?.is_some()
+        && let Some(secret) = expired(scope)?
+    {
+        delete_secret_id(scope, role_uuid, digest, &secret)?;
     }
+    Ok(())
 }
 
 /// Looked at in one step.

@@ -194,7 +194,7 @@ fn step(call: &mut Call<'_>, plan: Plan) -> Result<Tidied, Error> {
     let is_over = |end: Timestamp| end.seconds().saturating_add(plan.buffer) < now.seconds();
     if plan.revoked_certs {
         let after = std::mem::take(&mut state.revoked_after);
-        let page = call.storage.page(REVOKED, some(&after), plan.step)?;
+        let page = call.storage.peek(|mount| mount.page(REVOKED, some(&after), plan.step))?;
         for name in &page.names {
             let at = format!("{REVOKED}/{name}");
             let record: Option<Revoked> = call.storage.get(&at)?;
