@@ -10,7 +10,7 @@ use std::sync::{Arc, PoisonError};
 use std::time::Duration;
 
 use serde_json::{Value, json};
-use strongroom::client::{Address, Client, Config, Error, Request};
+use strongroom::client::{Address, Client, Config, Error, Request, Verification};
 use strongroom::secret::Secret;
 use tokio::process::{Child, Command};
 use tokio::sync::Mutex;
@@ -375,6 +375,8 @@ pub(crate) fn client(
     config.token = token.map(|token| Secret::new(token.to_owned()));
     config.retries_max = 0;
     config.timeout = timeout;
+    // No listener here has TLS; each of the many clients would parse the system's authorities.
+    config.tls.verification = Verification::Skip;
     Client::new(config).map_err(|error| error.to_string())
 }
 
