@@ -29,6 +29,7 @@ type Done = Result<(), Box<dyn Error>>;
 
 #[tokio::main(flavor = "current_thread")]
 async fn main() -> Done {
+    rustls::crypto::ring::default_provider().install_default().expect("it is the first");
     let address = std::env::args().nth(1).ok_or("where the server listens is missing")?;
     let mut client = client(&address, "")?;
     let root = initialise(&mut client).await?;
