@@ -54,8 +54,8 @@ def needs(program):
     return found
 
 
-def wait_for(what, condition, seconds=START_SECONDS_MAX):
-    """Returns what `condition` returns once that is true."""
+def wait_for(what, condition, seconds=START_SECONDS_MAX, every=0.02):
+    """Returns what `condition` returns once that is true; it is asked `every` so many seconds."""
     deadline = time.monotonic() + seconds
     while True:
         last = condition()
@@ -64,7 +64,7 @@ def wait_for(what, condition, seconds=START_SECONDS_MAX):
         if time.monotonic() > deadline:
             raise AssertionError(f"waited {seconds} s in vain for {what}")
         # Between two looks at another process; the condition decides, not this time.
-        selectors.DefaultSelector().select(0.02)
+        selectors.DefaultSelector().select(every)
 
 
 # Ports that nobody listens on yet.

@@ -184,10 +184,10 @@ class Killed(Case):
     def look(self, database, mount, brief):
         """Users without a lease go, and then all."""
         cluster = self.cluster
-        wait_for("users whose leases have ended to be gone", lambda: not brief & set(database.users()), 150)
+        wait_for("users whose leases have ended to be gone", lambda: not brief & set(database.users()), 150, every=1)
         leases = lambda: len(cluster.active().list(f"sys/leases/lookup/{mount}/creds/app").data()["keys"])
         wait_for(
-            "users without a lease to be gone", lambda: len(database.users()) == leases(), 150
+            "users without a lease to be gone", lambda: len(database.users()) == leases(), 150, every=1
         )
         active = cluster.active()
         self.expect(active.write(f"sys/leases/revoke-prefix/{mount}/creds/app"), 204)

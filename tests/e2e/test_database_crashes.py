@@ -44,22 +44,26 @@ def last_write(node):
 
 
 class Crashes(Case):
-    """A cluster that talks to a database through a proxy."""
+    """A cluster that talks to databases through proxies."""
 
-    def start(self, kind, statement, creation):
+    def setUp(self):
         self.cluster = Cluster(tempfile.mkdtemp(dir=self.folder))
         self.addCleanup(self.cluster.stop)
         self.cluster.start()
+
+    def start(self, kind, statement, creation):
+        """Mounts a database. The steps that follow are of this one."""
+        self.mount = kind.__name__.lower()
         self.database = kind(self.folder)
         self.addCleanup(self.database.stop)
         self.proxy = Proxy(getattr(self.database, "plain_port", self.database.port), statement)
         self.addCleanup(self.proxy.close)
         connection = self.database.unprotected(self.proxy.port)
         active = self.cluster.active()
-        self.expect(active.write("sys/mounts/database", {"type": "database"}), 204)
-        self.expect(active.write("database/config/db", connection), 204)
+        self.expect(active.write(f"sys/mounts/{self.mount}", {"type": "database"}), 204)
+        self.expect(active.write(f"{self.mount}/config/db", connection), 204)
         role = {"db_name": "db", "creation_statements": creation, "default_ttl": "1h"}
-        self.expect(active.write("database/roles/app", role), 204)
+        self.expect(active.write(f"{self.mount}/roles/app", role), 204)
 
     def kill_at(self, place, statements, kill, ask):
         """What `ask` returns, which asks the leader for something, and goes on when that is dead."""
@@ -92,22 +96,30 @@ class Crashes(Case):
 
         def look():
             try:
-                answer = next(turns).read("database/creds/app")
+                answer = next(turns).read(f"{self.mount}/creds/app")
             except (OSError, http.client.HTTPException):
                 return None
             return answer.json() if answer.status == 200 else None
 
         return wait_for("a user", look)
 
-    def leases(self):
-        listed = self.cluster.active().list("sys/leases/lookup/database/creds/app")
+    def leases(self, mount):
+        listed = self.cluster.active().list(f"sys/leases/lookup/{mount}/creds/app")
         return listed.data()["keys"] if listed.status == 200 else []
 
 
 class Creations(Crashes):
     """Users that were handed out work, and no others stay."""
 
+    def test_a_leader_killed_at_any_step_of_a_creation_leaves_no_user_of_any_database_without_a_lease(self):
+        # For a minute, whoever was killed may still be at work, as far as the others know: one for all.
+        made = [self.of_postgres(), self.of_mariadb(), self.of_mongodb(), self.of_redis()]
+        for mount, database, known in made:
+            with self.subTest(mount):
+                self.look(mount, database, known)
+
     def create_at_each_step(self, steps):
+        """The mount, its database, and the users that were handed out."""
         known = set()
 
         def use(made):
@@ -116,31 +128,30 @@ class Creations(Crashes):
             known.add(name)
 
         for step, place, statements, kill in steps:
-            with self.subTest(step):
+            with self.subTest(step, mount=self.mount):
                 use(self.kill_at(place, statements, kill, self.ask_for_user))
-        with self.subTest("as soon as the client has its answer"):
+        with self.subTest("as soon as the client has its answer", mount=self.mount):
             leader = self.cluster.active()
             made = self.ask_for_user(leader)
             leader.process.kill()
             use(made)
             self.restart(leader)
-        # For a minute, whoever was killed may still be at work, as far as the others know.
-        wait_for(
-            "users without a lease to be gone", lambda: len(self.database.users()) == len(self.leases()), 150
-        )
-        self.assertEqual(known - set(self.database.users()), set())
-        self.expect(self.cluster.active().write("sys/leases/revoke-prefix/database/creds/app"), 204)
-        wait_for("all users to be gone", lambda: not self.database.users())
+        return self.mount, self.database, known
 
+    def look(self, mount, database, known):
+        has_no_others = lambda: len(database.users()) == len(self.leases(mount))
+        wait_for("users without a lease to be gone", has_no_others, 150, every=1)
+        self.assertEqual(known - set(database.users()), set())
+        self.expect(self.cluster.active().write(f"sys/leases/revoke-prefix/{mount}/creds/app"), 204)
+        wait_for("all users to be gone", lambda: not database.users())
 
-class CreationsOfPostgres(Creations):
-    def test_a_leader_killed_at_any_step_of_a_creation_leaves_no_user_of_postgresql_without_a_lease(self):
+    def of_postgres(self):
         self.start(Postgres, postgres_statement, [
             "CREATE ROLE \"{{name}}\" LOGIN PASSWORD '{{password}}' VALID UNTIL '{{expiration}}'",
             'GRANT SELECT ON ALL TABLES IN SCHEMA public TO "{{name}}"',
         ])
         commit = r"CREATE ROLE.*\nCOMMIT\Z"
-        self.create_at_each_step([
+        return self.create_at_each_step([
             ("before it connects", "connection", "", kill_before),
             ("before the first statement", "question", r"CREATE ROLE[^\n]*\Z", kill_before),
             ("after the first statement", "question", r"GRANT SELECT[^\n]*\Z", kill_before),
@@ -150,32 +161,26 @@ class CreationsOfPostgres(Creations):
             ("before the lease is committed", "answer", commit, kill_alone),
         ])
 
-
-class CreationsOfMariadb(Creations):
-    def test_a_leader_killed_at_any_step_of_a_creation_leaves_no_user_of_mariadb_without_a_lease(self):
+    def of_mariadb(self):
         self.start(Mariadb, mysql_statement, Mariadb.creation)
-        self.create_at_each_step([
+        return self.create_at_each_step([
             ("before it connects", "connection", "", kill_before),
             ("before it hears of the user", "answer", r"CREATE USER[^\n]*\Z", kill_before),
             ("before the lease is committed", "answer", r"CREATE USER.*GRANT SELECT[^\n]*\Z", kill_alone),
         ])
 
-
-class CreationsOfRedis(Creations):
-    def test_a_leader_killed_at_any_step_of_a_creation_leaves_no_user_of_redis_without_a_lease(self):
+    def of_redis(self):
         self.start(Redis, redis_statement, Redis.creation)
-        self.create_at_each_step([
+        return self.create_at_each_step([
             ("before it connects", "connection", "", kill_before),
             ("before the user is made", "question", r"ACL SETUSER V_[^\n]*\Z", kill_before),
             ("before it hears of the user", "answer", r"ACL SETUSER V_[^\n]*\Z", kill_before),
             ("before the lease is committed", "answer", r"ACL SETUSER V_[^\n]*\nACL SAVE\Z", kill_alone),
         ])
 
-
-class CreationsOfMongodb(Creations):
-    def test_a_leader_killed_at_any_step_of_a_creation_leaves_no_user_of_mongodb_without_a_lease(self):
+    def of_mongodb(self):
         self.start(Mongodb, mongodb_statement, Mongodb.creation)
-        self.create_at_each_step([
+        return self.create_at_each_step([
             ("before it connects", "connection", "", kill_before),
             ("before the user is made", "question", r"createUser v-[^\n]*\Z", kill_before),
             ("before it hears of the user", "answer", r"createUser v-[^\n]*\Z", kill_before),
@@ -209,7 +214,7 @@ class Revocations(Crashes):
             leader.process.kill()
             self.assertNotIn(made["data"]["username"], self.database.users())
             self.restart(leader)
-        wait_for("users and leases to be gone", lambda: not self.database.users() and not self.leases())
+        wait_for("users and leases to be gone", lambda: not self.database.users() and not self.leases(self.mount))
 
 
 def revoke_once(node, lease):
