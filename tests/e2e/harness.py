@@ -125,8 +125,10 @@ class Process:
         """The match of `pattern` in the output, once it is there."""
 
         def look():
+            # First: it may write its last lines and end right after its output was read.
+            has_ended = not self.is_running()
             found = re.search(pattern, self.output())
-            if not found and not self.is_running():
+            if not found and has_ended:
                 raise AssertionError(f"{self.popen.args[0]} has ended:\n{self.output()}")
             return found
 
