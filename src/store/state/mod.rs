@@ -230,6 +230,7 @@ impl State {
     }
 
     /// Waits until all that was applied before the call is in the checkpoint; returns its mark.
+    /// [`OnDurable`] may be told later.
     ///
     /// # Errors
     /// Where a checkpoint fails, or the log has stopped before it flushed so far.

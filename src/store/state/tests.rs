@@ -313,15 +313,18 @@ fn sled_is_thrown_away_after_an_unclean_stop_and_told_durable_only_with_a_snapsh
         State::open(folder.path(), options, flushed, Box::new(on_durable)).unwrap()
     };
     let state = open(sender.clone());
+    let told_by_checkpoint = || {
+        state.checkpoint().unwrap();
+        // The thread may still be at the snapshot, which follows it.
+        let _committer = state.0.shared.committer();
+        told.try_recv().ok()
+    };
     put(&state, 1, key(1, 1), b"small");
-    state.checkpoint().unwrap();
-    assert_eq!(told.try_recv().ok(), None, "without a snapshot");
+    assert_eq!(told_by_checkpoint(), None, "without a snapshot");
     put(&state, 2, key(1, 2), &[0; 2000]);
-    state.checkpoint().unwrap();
-    assert_eq!(told.try_recv().ok(), Some(2));
+    assert_eq!(told_by_checkpoint(), Some(2));
     put(&state, 3, key(1, 3), b"after the snapshot");
-    state.checkpoint().unwrap();
-    assert_eq!(told.try_recv().ok(), None, "soon after a snapshot");
+    assert_eq!(told_by_checkpoint(), None, "soon after a snapshot");
     state.close().unwrap();
     drop(state);
     let clean = folder.path().join("sled-1.clean");
