@@ -27,7 +27,7 @@ class Node(Server):
         joins = "".join(f'  retry_join {{ leader_api_addr = "{peer.address}" }}\n' for peer in peers)
         (self.folder / "node.hcl").write_text(
             f'storage "raft" {{\n  path = "{self.folder}/data"\n  node_id = "{self.name}"\n'
-            f'  ha_profile = "{self.cluster.profile}"\n{joins}}}\n'
+            f'  ha_profile = "{self.cluster.profile}"\n{self.cluster.more_storage}{joins}}}\n'
             f'listener "tcp" {{\n  address = "127.0.0.1:{self.port}"\n'
             f'  cluster_address = "127.0.0.1:{self.cluster_port}"\n  tls_disable = true\n'
             f'  x_strongroom_request_id_authorized_addrs = "127.0.0.1"\n{self.cluster.more_listener}}}\n'
@@ -102,11 +102,12 @@ class Node(Server):
 
 
 class Cluster:
-    def __init__(self, folder, count=3, profile="lan", more_configuration="", more_listener=""):
+    def __init__(self, folder, count=3, profile="lan", more_configuration="", more_listener="", more_storage=""):
         self.folder = folder
         self.profile = profile
         self.more_configuration = more_configuration
         self.more_listener = more_listener
+        self.more_storage = more_storage
         # Further variables of each node.
         self.env = {}
         self.root_token = ""
