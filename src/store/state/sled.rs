@@ -30,6 +30,7 @@ struct Readers {
 
 impl Sled {
     pub(super) fn open(folder: &Path) -> Result<Self, Error> {
+        wait_for_release(folder).map_err(Error::io("lock", folder))?;
         let config = sled::Config::new().path(folder).cache_capacity(CACHE_BYTES);
         // Flushed when it is closed: in between it is not trusted anyway.
         let database = config.flush_every_ms(None).open().map_err(failed)?;
@@ -123,6 +124,18 @@ impl Drop for Reader<'_> {
         drop(readers);
         self.sled.left.notify_all();
     }
+}
+
+/// sled's threads keep its file locked for a moment after it is dropped, and its `open` does not wait.
+/// Another server does not come so far: the log's lock refuses it.
+fn wait_for_release(folder: &Path) -> std::io::Result<()> {
+    let file = match fs::File::open(folder.join("db")) {
+        Err(error) if error.kind() == std::io::ErrorKind::NotFound => return Ok(()),
+        file => file?,
+    };
+    file.lock()?;
+    // To close it is not enough while a child that was just forked has it too.
+    file.unlock()
 }
 
 fn sync_all(folder: &Path) -> std::io::Result<()> {

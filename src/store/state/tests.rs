@@ -340,6 +340,26 @@ fn sled_is_thrown_away_after_an_unclean_stop_and_told_durable_only_with_a_snapsh
 
 #[cfg(feature = "sled")]
 #[test]
+fn sled_opens_once_its_file_is_let_go() {
+    use std::os::unix::fs::MetadataExt as _;
+
+    let folder = tempfile::tempdir().unwrap();
+    drop(open(folder.path(), Kind::Sled));
+    let file = std::fs::File::open(folder.path().join("sled-1/db")).unwrap();
+    file.lock().unwrap();
+    let inode = format!(":{} ", file.metadata().unwrap().ino());
+    let is_waiter = |line: &str| line.contains("->") && line.contains(&inode);
+    let opening = thread::spawn(move || drop(open(folder.path(), Kind::Sled)));
+    while !std::fs::read_to_string("/proc/locks").unwrap().lines().any(is_waiter) {
+        assert!(!opening.is_finished(), "it did not wait");
+        thread::yield_now();
+    }
+    file.unlock().unwrap();
+    opening.join().unwrap();
+}
+
+#[cfg(feature = "sled")]
+#[test]
 fn change_of_the_store_keeps_the_state() {
     let folder = tempfile::tempdir().unwrap();
     let mut hashes = Vec::new();
