@@ -317,6 +317,7 @@ async fn check_served(
     let tokens = workload.seen(|seen| seen.tokens.clone());
     problems.extend(tokens.check(cluster).await?);
     problems.extend(leases::check(cluster).await?);
+    println!("{:7.1?} tokens and leases are counted", workload.now());
     problems.extend(states::check(cluster).await?);
     // One has had the log from its beginning; another is sent the state, and what came since.
     let (renewed, was_sent_state) = nemesis::renew(cluster).await?;

@@ -3,11 +3,12 @@
 use std::ops::RangeInclusive;
 use std::time::Duration;
 
+use futures_util::future::join_all;
 use serde_json::{Value, json};
-use strongroom::client::Request;
+use strongroom::client::{Client, Request};
 use tokio::time::{Instant, sleep};
 
-use crate::cluster::Cluster;
+use crate::cluster::{Cluster, TIMEOUT, ask};
 use crate::node::Node;
 
 /// Nobody writes any more; but tokens end, and are taken away a moment later.
@@ -18,9 +19,11 @@ pub(crate) async fn check(cluster: &Cluster) -> Result<Option<String>, String> {
         let names = async |path| names(cluster, &active, path).await;
         let leases = names("sys/leases/lookup/auth/token/create/").await?;
         let accessors = names("auth/token/accessors").await?;
+        let client = active.client(Some(&cluster.root_token), TIMEOUT)?;
         let mut that_end = 0;
-        for accessor in &accessors {
-            that_end += usize::from(ends(cluster, &active, accessor).await);
+        for some in accessors.chunks(LOOKUPS_AT_ONCE) {
+            let answers = join_all(some.iter().map(|accessor| ends(&client, accessor))).await;
+            that_end += answers.into_iter().filter(|ends| *ends).count();
         }
         let left = names("sys/leases/lookup/auth/token/create/").await?.len();
         let Some(problem) = compare(left..=leases.len(), that_end) else { return Ok(None) };
@@ -63,14 +66,17 @@ async fn names(cluster: &Cluster, node: &Node, path: &str) -> Result<Vec<Value>,
 }
 
 /// Whether the token ends by itself; not where it has just ended.
-async fn ends(cluster: &Cluster, node: &Node, accessor: &Value) -> bool {
+async fn ends(client: &Client, accessor: &Value) -> bool {
     let look = Request::write("auth/token/lookup-accessor", &json!({ "accessor": accessor }));
-    let found = cluster.ask(node, &look).await;
+    let found = ask(client, &look).await;
     found.is_ok_and(|found| !found["data"]["expire_time"].is_null())
 }
 
 /// A lease that could not be ended while leadership changed is tried again after a pause that doubles.
 const WAIT_MAX: Duration = Duration::from_secs(120);
+
+/// They share a question to the quorum.
+const LOOKUPS_AT_ONCE: usize = 16;
 
 const PAUSE: Duration = Duration::from_millis(500);
 
