@@ -122,6 +122,14 @@ class Killed(Case):
             with self.subTest(mount):
                 self.look(database, mount, brief)
 
+    def write_despite_elections(self, path, body):
+        """A busy machine causes some, and what acts on a database is not repeated by the server."""
+        for _ in range(3):
+            answer = self.cluster.active().write(path, body)
+            if answer.status != 503:
+                break
+        self.expect(answer, 204)
+
     def make(self, kind, kills):
         """Users of a database, while leaders are killed."""
         cluster, mount = self.cluster, kind.__name__.lower()
@@ -129,14 +137,14 @@ class Killed(Case):
         self.addCleanup(database.stop)
         active = cluster.active()
         self.expect(active.write(f"sys/mounts/{mount}", {"type": "database"}), 204)
-        self.expect(active.write(f"{mount}/config/db", database.connection()), 204)
+        self.write_despite_elections(f"{mount}/config/db", database.connection())
         role = {"db_name": "db", "creation_statements": kind.creation, "default_ttl": "1h"}
         self.expect(active.write(f"{mount}/roles/app", role), 204)
         self.expect(active.write(f"{mount}/roles/brief", role | {"default_ttl": "5s"}), 204)
         # A password that is rotated all the time must be known afterwards.
         database.add("app1", "old")
         static = {"db_name": "db", "username": "app1", "rotation_period": "5s"}
-        self.expect(active.write(f"{mount}/static-roles/s", static), 204)
+        self.write_despite_elections(f"{mount}/static-roles/s", static)
 
         known, brief, shut_out, stopped = set(), set(), set(), []
 
