@@ -124,7 +124,8 @@ class WholeCluster(Case):
         self.assertRegex(table, r"(?m)^Step +Result +Requests +Errors +Longest Pause$")
 
     def test_drill_asks_again_where_the_same_node_leads_after_a_step_down(self):
-        cluster = Cluster(tempfile.mkdtemp(dir=self.folder), count=2)
+        # A busy machine must cause no election.
+        cluster = Cluster(tempfile.mkdtemp(dir=self.folder), count=2, profile="wan")
         self.addCleanup(cluster.stop)
         active = cluster.start().active()
         [standby] = cluster.standbys()
