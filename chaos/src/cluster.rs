@@ -1,5 +1,6 @@
 //! Several nodes on this machine.
 
+use std::sync::atomic::AtomicBool;
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
@@ -24,6 +25,8 @@ pub(crate) struct Cluster {
     /// Of `ha_profile`.
     pub(crate) timing: Timing,
     pub(crate) past: Past,
+    /// A rekey was not answered: there may be newer shares, which nobody has.
+    pub(crate) may_lack_shares: AtomicBool,
     shares: Mutex<Vec<String>>,
 }
 
@@ -44,6 +47,7 @@ impl Cluster {
             stalls: Stalls::watch(),
             timing: timing(place.profile)?,
             past: Past::default(),
+            may_lack_shares: AtomicBool::new(false),
             shares: Mutex::default(),
         })
     }

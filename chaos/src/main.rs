@@ -290,22 +290,33 @@ async fn run(
             return Ok(problems);
         }
     }
-    problems.extend(check_served(cluster, &workload, &writes).await?);
-    cluster.kill_all().await;
-    problems.extend(check_stored(cluster, &workload, texts)?);
-    if let Some(first) = cluster.nodes.first() {
-        problems.extend(damage::is_refused(first).await.err());
+    if let Err(error) = check_served(cluster, &workload, &writes, &mut problems).await {
+        problems.push(error);
+        return Ok(problems);
     }
+    problems.extend(check_disks(cluster, &workload, texts).await);
     Ok(problems)
 }
 
-/// What clients are told now that all is well.
+/// Ends all nodes, and damages the first one's disk at last.
+async fn check_disks(cluster: &Cluster, workload: &Workload, texts: Vec<String>) -> Vec<String> {
+    cluster.kill_all().await;
+    let mut problems = check_stored(cluster, workload, texts).unwrap_or_else(|error| vec![error]);
+    if let Some(first) = cluster.nodes.first() {
+        problems.extend(damage::is_refused(first).await.err());
+    }
+    problems
+}
+
+/// What clients are told now that all is well. What is found stays in `problems`, also where a later check
+/// cannot be made.
 async fn check_served(
     cluster: &Cluster,
     workload: &Workload,
     writes: &[Write],
-) -> Result<Vec<String>, String> {
-    let mut problems = versions::check(cluster, &workload.canary, writes, usize::MAX).await?;
+    problems: &mut Vec<String>,
+) -> Result<(), String> {
+    problems.extend(versions::check(cluster, &workload.canary, writes, usize::MAX).await?);
     println!("{:7.1?} all is read", workload.now());
     // That the nodes' states are equal is seen below: of another's own data, some is enough.
     let next = cluster.change_leader().await?;
@@ -329,7 +340,7 @@ async fn check_served(
     nemesis::revive(cluster, &cluster.nodes).await?;
     problems.extend(states::check(cluster).await?);
     println!("{:7.1?} all have the same state, and again after a start", workload.now());
-    Ok(problems)
+    Ok(())
 }
 
 /// What lies on the nodes' disks; none of them runs.

@@ -304,10 +304,10 @@ impl Node {
             }
             for share in shares {
                 let request = Request::write("sys/unseal", &json!({ "key": share }));
-                if let Err(Some(status)) = self.ask(&request).await
-                    && status == 400
+                if let Err(error) = self.client(None, ASK_TIMEOUT)?.send(&request).await
+                    && error.status() == Some(400)
                 {
-                    return Err(format!("{} refuses a share", self.name));
+                    return Err(format!("{} refuses a share: {}", self.name, line(&error)));
                 }
             }
             Ok(false)

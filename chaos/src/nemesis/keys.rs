@@ -1,5 +1,7 @@
 //! Seals and keys that change while clients write.
 
+use std::sync::atomic::Ordering;
+
 use serde_json::json;
 use strongroom::client::Request;
 
@@ -75,14 +77,25 @@ pub(super) async fn rekey(scene: &mut Scene<'_>) -> Result<Effect, String> {
     scene.strike(&victims, 0..400, strike, heal).await
 }
 
+/// Only the newest shares admit a node. Not before one is to join: all else must work with the old ones.
+pub(super) async fn replace_lost_shares(cluster: &Cluster) -> Result<(), String> {
+    if cluster.may_lack_shares.load(Ordering::Relaxed) {
+        println!("        a rekey was not answered: it is done again");
+        renew_shares(cluster, &*cluster.active().await?).await?;
+    }
+    Ok(())
+}
+
 /// At the active node.
 pub(super) async fn renew_shares(cluster: &Cluster, active: &Node) -> Result<(), String> {
     let wanted = json!({ "secret_shares": 3, "secret_threshold": 2 });
     let begun = cluster.ask(active, &Request::write("sys/rekey/init", &wanted)).await?;
+    cluster.may_lack_shares.store(true, Ordering::Relaxed);
     for share in cluster.shares() {
         let given = json!({ "key": share, "nonce": begun["nonce"] });
         let told = cluster.ask(active, &Request::write("sys/rekey/update", &given)).await?;
         if told["complete"] == json!(true) {
+            cluster.may_lack_shares.store(false, Ordering::Relaxed);
             return cluster.set_shares(&told["keys"]);
         }
     }

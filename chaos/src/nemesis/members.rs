@@ -6,6 +6,7 @@ use serde_json::json;
 use strongroom::client::Request;
 
 use super::Effect;
+use super::keys::replace_lost_shares;
 use super::scene::{Scene, remember, revive};
 use crate::checker::refusals;
 use crate::cluster::Cluster;
@@ -13,6 +14,7 @@ use crate::node::Node;
 
 /// Its disk is lost; an empty one takes its place, under the same name.
 pub(super) async fn wipe(scene: &mut Scene<'_>) -> Result<Effect, String> {
+    replace_lost_shares(scene.cluster).await?;
     let victims = scene.standby().await?;
     let cluster = scene.cluster;
     let strike = async || {
@@ -33,6 +35,7 @@ pub(super) async fn wipe(scene: &mut Scene<'_>) -> Result<Effect, String> {
 /// As [`wipe`], while nobody writes. Answers which node, and whether it was sent the state, not the whole
 /// log.
 pub(crate) async fn renew(cluster: &Cluster) -> Result<(String, bool), String> {
+    replace_lost_shares(cluster).await?;
     // The one that keeps its log would send that.
     while cluster.active().await?.keeps_log() {
         drop(cluster.change_leader().await?);
@@ -49,6 +52,7 @@ pub(crate) async fn renew(cluster: &Cluster) -> Result<(String, bool), String> {
 
 /// It is taken out, knows it, and serves nobody until it joins as a new one.
 pub(super) async fn remove(scene: &mut Scene<'_>) -> Result<Effect, String> {
+    replace_lost_shares(scene.cluster).await?;
     let victims = scene.standby().await?;
     let cluster = scene.cluster;
     let strike = async || {
