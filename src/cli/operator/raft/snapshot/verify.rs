@@ -8,7 +8,8 @@ use super::archive::{State, bad};
 use crate::backup::{self, Checked};
 use crate::cli::failure::Failure;
 use crate::cli::session::Session;
-use crate::seal::{Share, try_open};
+use crate::rng::SystemRng;
+use crate::seal::{Share, Unseal};
 
 /// Check every record of a snapshot
 ///
@@ -97,23 +98,28 @@ fn deep(
     let (Some(seal), Some(record)) = (&checked.seal, &checked.keyring) else {
         return Err(Failure::local("The snapshot has no keyring to open"));
     };
-    let mut shares = Vec::new();
     let wrong = |error: &dyn std::fmt::Display| Failure::local(format!("Error: {error}"));
-    for number in 1..=seal.threshold() {
-        let given = args.keys.get(usize::from(number) - 1);
-        let label = format!("Unseal Key {number} of {}", seal.threshold());
+    // As a node does: the shares of before a rekey may open too, with a threshold of their own.
+    let (mut unseal, mut given) = (Unseal::default(), args.keys.iter());
+    let keyring = loop {
+        let number = unseal.progress() + 1;
+        let needed = number.max(seal.threshold().into());
+        let label = format!("Unseal Key {number} of {needed}");
         let instead = "operator raft snapshot verify -deep -key=KEY";
-        let share = match given {
+        let share = match given.next() {
             Some(key) => Share::parse(key.trim()),
             None if session.global.non_interactive || !args.keys.is_empty() => {
-                let threshold = seal.threshold();
-                let text = format!("{threshold} unseal keys are needed: give -key so often");
+                let text = format!(
+                    "At least {needed} different unseal keys are needed: give -key so often"
+                );
                 return Err(Failure::local(text));
             }
             None => Share::parse(session.io.prompt_hidden(&label, instead)?.expose().trim()),
         };
-        shares.push(share.map_err(|error| wrong(&error))?);
-    }
-    let keyring = try_open(record, &shares).map_err(|error| wrong(&error))?;
+        let opened = unseal.add(&SystemRng, seal, record, share.map_err(|error| wrong(&error))?);
+        if let Some((keyring, _)) = opened.map_err(|error| wrong(&error))? {
+            break keyring;
+        }
+    };
     backup::deep(state.file(), &state.unpacked, &keyring).map_err(|error| bad(&args.file, &error))
 }
