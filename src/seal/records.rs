@@ -140,7 +140,8 @@ impl KeyringRecord {
         LockedKey::from_slice(opened.expose()).ok_or(UnsealError::WrongSealKey)
     }
 
-    /// What shares need to open a challenge, and no more.
+    /// What shares need to open a challenge, and no more. Anyone may ask for it, so it has nothing for the
+    /// shares of before a rekey: they would open today's root key with it, even after they have ended.
     #[must_use]
     pub fn for_joiner(&self) -> Self {
         Self { keyring: Bytes::new(), bridge: Bytes::new(), previous: None, ..self.clone() }

@@ -22,7 +22,7 @@ use crate::seal::{
     self, Added, KeyringRecord, SealConfiguration, Share, ShareCollector, UnsealError,
 };
 use crate::secret::Secret;
-use crate::sys::{Admitted, Answer, Challenge, Join};
+use crate::sys::{Admitted, Answer, Challenge, Join, NodeControl as _};
 
 /// A way into a cluster: `retry_join`, or `operator raft join`.
 #[derive(Clone, Debug)]
@@ -53,17 +53,22 @@ impl From<Join> for JoinTarget {
 }
 
 impl JoinTarget {
-    fn client(&self) -> Result<Client, Error> {
+    fn client(&self, limit: Duration) -> Result<Client, Error> {
         let failed = |error: crate::client::Error| Error::BadRequest(error.to_string());
         let mut config = Config::new(Address::parse(&self.api_address).map_err(failed)?);
         config.tls = self.tls.clone();
-        config.timeout = ANSWER_TIME;
+        config.timeout = limit;
         config.retries_max = 0;
         Client::new(config).map_err(failed)
     }
 
-    async fn call<T: DeserializeOwned>(&self, path: &str, body: &Value) -> Result<T, Error> {
-        let response = self.client()?.send(&Request::write(path, body)).await;
+    async fn call<T: DeserializeOwned>(
+        &self,
+        path: &str,
+        body: &Value,
+        limit: Duration,
+    ) -> Result<T, Error> {
+        let response = self.client(limit)?.send(&Request::write(path, body)).await;
         let body = response.and_then(|response| response.json());
         let body = body.map_err(|error| {
             let text = format!("{} could not be joined: {error}", self.api_address);
@@ -83,7 +88,7 @@ impl JoinTarget {
     async fn answer(&self, answer: &Value) -> Result<Admitted, Error> {
         let deadline = Instant::now() + ANSWERED_WITHIN;
         loop {
-            match self.call("sys/storage/raft/bootstrap/answer", answer).await {
+            match self.call("sys/storage/raft/bootstrap/answer", answer, ANSWER_TIME).await {
                 Err(Error::Unavailable(reason)) if Instant::now() < deadline => {
                     tracing::info!(reason, "not admitted yet");
                     tokio::time::sleep(RETRY_PAUSE).await;
@@ -95,7 +100,7 @@ impl JoinTarget {
 
     /// Whether a cluster is there already.
     pub(super) async fn is_initialized(&self) -> bool {
-        let Ok(client) = self.client() else {
+        let Ok(client) = self.client(ANSWER_TIME) else {
             return false;
         };
         let answer = client.send(&Request::read("sys/init")).await;
@@ -114,15 +119,17 @@ impl Control {
         if node.is_removed() {
             return Err(Error::bad_request(REMOVED));
         }
-        if node.cluster().identity().issued().is_some() || self.cluster()?.is_some() {
+        let has_joined = || node.cluster().identity().issued().is_some();
+        if has_joined() || self.cluster()?.is_some() {
             return Ok(());
         }
         let joiner = json!({
             "server_id": node.info().name,
             "raft_id": node.raft().id().to_string(),
         });
+        let limit = if self.last_asked().is_some() { RENEWAL_TIME } else { ANSWER_TIME };
         let challenge: Challenge =
-            target.call("sys/storage/raft/bootstrap/challenge", &joiner).await?;
+            target.call("sys/storage/raft/bootstrap/challenge", &joiner, limit).await?;
         let configuration = SealConfiguration::decode(&decoded(&challenge.seal_configuration)?)
             .map_err(Error::internal)?;
         let record =
@@ -134,6 +141,9 @@ impl Control {
             return self.answer_challenge(&asked, &root_key).await;
         }
         let mut pending = self.pending.lock().unwrap_or_else(PoisonError::into_inner);
+        if has_joined() {
+            return Ok(());
+        }
         // Shares typed so far stay good while they are for the same key.
         let collector = match pending.take() {
             Some(before) if before.configuration == configuration => before.collector,
@@ -148,9 +158,13 @@ impl Control {
     /// # Errors
     /// Where the share is none, or the shares do not open the challenge.
     pub(super) async fn join_with(&self, share: Share) -> Result<(), Error> {
-        self.ask_at_once().await;
+        self.ask_anew().await;
         let complete = {
             let mut pending = self.pending.lock().unwrap_or_else(PoisonError::into_inner);
+            // By the shares of others, meanwhile.
+            if self.belongs_to_cluster() {
+                return Ok(());
+            }
             let Some(asked) = pending.as_mut() else {
                 return Err(Error::bad_request(if self.identity().retry_join.is_empty() {
                     "Vault is not initialized"
@@ -161,7 +175,7 @@ impl Control {
             };
             let (rng, configuration) = (self.rng(), asked.configuration);
             let added = asked.collector.add(rng, &configuration, share);
-            match added.map_err(|error| Error::BadRequest(error.to_string()))? {
+            match added.map_err(|error| not_admitting(error.into()))? {
                 Added::Progress | Added::Duplicate => return Ok(()),
                 Added::Complete(shares) => pending.take().map(|asked| (asked, shares)),
             }
@@ -169,33 +183,46 @@ impl Control {
         let Some((asked, shares)) = complete else {
             return Ok(());
         };
-        let root_key = seal::open_root_key(&asked.record, &shares)
-            .map_err(|error| Error::BadRequest(error.to_string()));
-        let joined = match root_key {
+        let joined = match seal::open_root_key(&asked.record, &shares) {
             Ok(root_key) => self.answer_challenge(&asked, &root_key).await,
-            Err(error) => Err(error),
+            Err(error) => Err(not_admitting(error)),
         };
         if joined.is_err() {
             // What was asked is still good: shares can be typed again.
             let mut pending = self.pending.lock().unwrap_or_else(PoisonError::into_inner);
-            pending.get_or_insert(asked);
+            if !self.belongs_to_cluster() {
+                pending.get_or_insert(asked);
+            }
         }
         joined?;
         self.open_when_arrived(&shares).await
     }
 
-    /// Whoever has just unsealed the first node goes on with this one: the next turn of
-    /// [`retry_join`] may come too late.
-    async fn ask_at_once(&self) {
-        let has_asked = || self.pending.lock().unwrap_or_else(PoisonError::into_inner).is_some();
-        for target in &self.identity().retry_join {
-            if has_asked() {
-                return;
-            }
-            if let Err(error) = self.ask_to_join(target.clone()).await {
-                tracing::debug!(%error, "not joined yet");
+    /// Before each share. People take their time: the challenge may have expired since, the shares may have
+    /// been replaced, or the node that was asked may be gone. Or they are quicker than the first turn of
+    /// [`retry_join`]. Where nobody answers, what was asked before stays.
+    async fn ask_anew(&self) {
+        let last = self.last_asked();
+        let mut others = self.identity().retry_join.clone();
+        others
+            .retain(|other| last.as_ref().is_none_or(|last| last.api_address != other.api_address));
+        for target in last.into_iter().chain(others) {
+            match self.ask_as_before(target).await {
+                Ok(()) => return,
+                Err(error) => tracing::debug!(%error, "not joined yet"),
             }
         }
+    }
+
+    /// Whoever was told to join without a vote does so through any node.
+    async fn ask_as_before(&self, target: JoinTarget) -> Result<(), Error> {
+        let non_voter = self.last_asked().map_or(target.non_voter, |last| last.non_voter);
+        self.ask_to_join(JoinTarget { non_voter, ..target }).await
+    }
+
+    fn last_asked(&self) -> Option<JoinTarget> {
+        let pending = self.pending.lock().unwrap_or_else(PoisonError::into_inner);
+        pending.as_ref().map(|asked| asked.target.clone())
     }
 
     async fn answer_challenge(&self, asked: &Pending, root_key: &LockedKey) -> Result<(), Error> {
@@ -235,6 +262,8 @@ impl Control {
             ));
         }
         node.cluster().install(certificate, &authorities).map_err(Error::internal)?;
+        // What was asked for meanwhile, maybe with a share too many.
+        drop(self.pending.lock().unwrap_or_else(PoisonError::into_inner).take());
         tracing::info!(cluster = challenge.cluster_id, "joined");
         Ok(())
     }
@@ -265,6 +294,7 @@ impl Control {
             return Ok(());
         };
         self.open(Arc::new(keyring), &record)?;
+        self.keys().note_used(record.generation());
         node.checkpoint().await;
         Ok(())
     }
@@ -313,7 +343,7 @@ pub async fn retry_join(control: Arc<Control>, targets: Vec<JoinTarget>) {
         .is_some_and(|node| node.cluster().identity().issued().is_none())
     {
         for target in &targets {
-            match control.ask_to_join(target.clone()).await {
+            match control.ask_as_before(target.clone()).await {
                 Ok(()) => {
                     if !asked {
                         tracing::info!(through = target.api_address, "asked to join: unseal me");
@@ -329,6 +359,14 @@ pub async fn retry_join(control: Arc<Control>, targets: Vec<JoinTarget>) {
     }
 }
 
+/// The advice is always given: whether old shares still open is told to nobody without a token.
+fn not_admitting(error: UnsealError) -> Error {
+    Error::BadRequest(format!(
+        "{error}; only the newest shares admit a node: if those of a rekey were lost, rekey again, \
+         or join by token"
+    ))
+}
+
 fn decoded(text: &str) -> Result<Vec<u8>, Error> {
     STANDARD.decode(text).map_err(|_| Error::bad_request("the answer is not base64"))
 }
@@ -339,6 +377,9 @@ pub(super) fn parse_share(share: &Secret<String>) -> Result<Share, Error> {
 }
 
 const ANSWER_TIME: Duration = Duration::from_secs(15);
+
+/// For another challenge, of each node: whoever types a share waits for all that are silent.
+const RENEWAL_TIME: Duration = Duration::from_secs(3);
 
 /// However long an election takes.
 const ANSWERED_WITHIN: Duration = Duration::from_secs(20);
