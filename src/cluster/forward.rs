@@ -40,6 +40,8 @@ pub enum Wanted {
     Answer,
     /// Whether the token may do it; the node that asks does it itself.
     Verdict,
+    /// Nothing: the answer to the request of this id has gone to its client.
+    Receipt,
 }
 
 /// What the active node makes of it.
@@ -113,6 +115,7 @@ pub(super) fn encode(forwarded: &Forwarded) -> proto::Request {
         wanted: match forwarded.wanted {
             Wanted::Answer => proto::Wanted::Answer,
             Wanted::Verdict => proto::Wanted::Verdict,
+            Wanted::Receipt => proto::Wanted::Receipt,
         }
         .into(),
         origin,
@@ -136,6 +139,7 @@ pub(super) fn decode(
     let wanted = match message.wanted() {
         proto::Wanted::Answer => Wanted::Answer,
         proto::Wanted::Verdict => Wanted::Verdict,
+        proto::Wanted::Receipt => Wanted::Receipt,
         proto::Wanted::Unknown => return Err(ForwardError::Malformed("wanted")),
     };
     let operation = decode_operation(message.operation())?;

@@ -74,6 +74,12 @@ pub trait Handler: Send + Sync {
         false
     }
 
+    /// What is to be done, in a task of its own, as a request has succeeded and its client still waits for the
+    /// answer. It must end by itself, and soon.
+    fn receipt(&self, _path: &str, _request_id: &str) -> Option<BoxFuture<'static, ()>> {
+        None
+    }
+
     /// A request for `sys/metrics` on a listener that shows them to everyone.
     fn metrics(&self, request: Request) -> BoxFuture<'static, Answer> {
         self.handle(request, None)

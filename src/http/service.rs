@@ -259,6 +259,9 @@ impl Service {
             encode::add_headers(&mut encoded.headers, answer.headers.iter());
             return (encoded, None);
         }
+        if answer.outcome.is_ok() {
+            self.send_receipt(&asked);
+        }
         let download = answer.download.filter(|_| answer.outcome.is_ok());
         let mut encoded = encode::outcome(answer.outcome, &asked);
         encode::add_headers(&mut encoded.headers, answer.headers.iter());
@@ -271,6 +274,19 @@ impl Service {
             }
         }
         (encoded, download)
+    }
+
+    fn send_receipt(self: &Arc<Self>, asked: &Asked) {
+        let Some(receipt) = self.handler.receipt(&asked.path, &asked.request_id) else { return };
+        let service = Arc::clone(self);
+        #[expect(
+            clippy::disallowed_methods,
+            reason = "ends by itself; shutdown waits for `alive`"
+        )]
+        tokio::spawn(async move {
+            receipt.await;
+            drop(service);
+        });
     }
 
     /// Where the client is to wait no longer, the outcome is unknown: the handler runs on, and only its client is told.

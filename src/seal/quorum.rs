@@ -6,57 +6,101 @@ use super::configuration::{Division, SealConfiguration};
 use super::records::{KeyringRecord, UnsealError, root_key_context};
 use super::shamir;
 use super::share::{Share, ShareError};
-use crate::crypto::{LockedKey, aead_open, equal, hmac_sha256};
+use crate::crypto::{LockedKey, aead_open, equal, hmac_sha256, sha256};
 use crate::rng::Rng;
 
 /// What shares are given for. Between a rekey and the proof that its new shares have reached
 /// someone, there are two sets of shares that open.
 pub struct Guard {
-    /// Shares of before another are forgotten.
-    generation: u64,
-    locks: Vec<Lock>,
+    newest: Lock,
+    previous: Option<Lock>,
+}
+
+/// Names the shares that open one record. A generation does not: after a restore, other shares may have it.
+#[derive(Clone, Copy, Debug, Eq, PartialEq)]
+pub struct ShareSet([u8; 32]);
+
+impl ShareSet {
+    /// The newest that unseal.
+    pub fn of_record(record: &KeyringRecord) -> Self {
+        Self::of(record.sealed_root_key())
+    }
+
+    fn of(stored: &[u8]) -> Self {
+        Self(sha256(&[stored]))
+    }
 }
 
 struct Lock {
-    threshold: u8,
+    division: Division,
+    generation: u64,
     opens: Opens,
 }
 
 enum Opens {
     /// The root key, sealed by the key that the shares combine to.
-    RootKey { generation: u64, sealed: Bytes },
+    RootKey(Bytes),
     /// Nothing: the key itself is asked for, by what [`key_check`] makes of it.
     Known([u8; 32]),
+}
+
+impl Lock {
+    fn shares(&self) -> ShareSet {
+        match &self.opens {
+            Opens::RootKey(sealed) => ShareSet::of(sealed),
+            Opens::Known(check) => ShareSet::of(check),
+        }
+    }
+
+    fn threshold(&self) -> usize {
+        self.division.threshold().into()
+    }
 }
 
 impl Guard {
     /// The root key of a cluster that shares open.
     pub fn of_root_key(configuration: &SealConfiguration, record: &KeyringRecord) -> Self {
-        let lock = |threshold, generation, sealed: &Bytes| Lock {
-            threshold,
-            opens: Opens::RootKey { generation, sealed: sealed.clone() },
+        let lock = |division, generation, sealed: &Bytes| Lock {
+            division,
+            generation,
+            opens: Opens::RootKey(sealed.clone()),
         };
-        let mut locks =
-            vec![lock(configuration.threshold(), record.generation(), record.sealed_root_key())];
-        if let Some(previous) = record.previous() {
-            locks.push(lock(
-                previous.division.threshold(),
-                previous.generation,
-                &previous.root_key,
-            ));
+        Self {
+            newest: lock(configuration.division(), record.generation(), record.sealed_root_key()),
+            previous: record
+                .previous()
+                .map(|previous| lock(previous.division, previous.generation, &previous.root_key)),
         }
-        Self { generation: record.generation(), locks }
     }
 
     /// A key of which only [`key_check`] is known: the recovery key, or one that was just made.
     pub fn of_key(division: Division, generation: u64, check: [u8; 32]) -> Self {
-        let lock = Lock { threshold: division.threshold(), opens: Opens::Known(check) };
-        Self { generation, locks: vec![lock] }
+        Self { newest: Lock { division, generation, opens: Opens::Known(check) }, previous: None }
     }
 
-    /// Different shares that are needed.
+    /// The key of before a rekey will do too.
+    #[must_use]
+    pub fn or_key(self, division: Division, generation: u64, check: [u8; 32]) -> Self {
+        Self { previous: Some(Self::of_key(division, generation, check).newest), ..self }
+    }
+
+    /// Different shares that are needed, of the newest.
     pub fn threshold(&self) -> u8 {
-        self.locks.first().map_or(0, |lock| lock.threshold)
+        self.newest.division.threshold()
+    }
+
+    /// The shares of the last rekey.
+    pub fn newest(&self) -> ShareSet {
+        self.newest.shares()
+    }
+
+    /// Whether a threshold of these would open.
+    pub fn takes(&self, shares: ShareSet) -> bool {
+        self.locks().any(|lock| lock.shares() == shares)
+    }
+
+    fn locks(&self) -> impl DoubleEndedIterator<Item = &Lock> {
+        std::iter::once(&self.newest).chain(&self.previous)
     }
 }
 
@@ -68,6 +112,9 @@ pub struct Opened {
     pub root_key: Option<LockedKey>,
     /// Which shares they were: as in [`SealConfiguration::generation`].
     pub generation: u64,
+    pub shares: ShareSet,
+    /// How many of them there are.
+    pub division: Division,
 }
 
 /// Shares so far, for whatever they authorise. They are kept until it is done, so that what lost
@@ -93,9 +140,9 @@ impl Quorum {
         guard: &Guard,
         share: Share,
     ) -> Result<Option<Opened>, UnsealError> {
-        if self.generation != guard.generation {
+        if self.generation != guard.newest.generation {
             self.reset();
-            self.generation = guard.generation;
+            self.generation = guard.newest.generation;
         }
         check(guard, &share)?;
         let is_new = !self.has(&share);
@@ -112,9 +159,8 @@ impl Quorum {
             self.shares.push(share);
         }
         let mut failed = None;
-        for lock in guard.locks.iter().filter(|lock| self.progress() == usize::from(lock.threshold))
-        {
-            match open(lock, guard.generation, &self.shares) {
+        for lock in guard.locks().filter(|lock| self.progress() == lock.threshold()) {
+            match open(lock, &self.shares) {
                 Ok(opened) => {
                     self.is_complete = true;
                     return Ok(Some(opened));
@@ -122,14 +168,14 @@ impl Quorum {
                 Err(error) => failed = Some(error),
             }
         }
-        let most = guard.locks.iter().map(|lock| lock.threshold).max().unwrap_or(0);
-        match failed {
-            Some(error) if self.progress() >= usize::from(most) => {
-                self.reset();
-                Err(error)
-            }
-            _ => Ok(None),
+        // It was, where the shares have ended since.
+        self.is_complete = false;
+        if guard.locks().any(|lock| self.progress() < lock.threshold()) {
+            return Ok(None);
         }
+        self.reset();
+        // None was tried where shares with a higher threshold have ended while they were given.
+        Err(failed.unwrap_or(UnsealError::WrongKey))
     }
 
     pub fn has(&self, share: &Share) -> bool {
@@ -160,8 +206,8 @@ pub fn key_check(key: &LockedKey) -> [u8; 32] {
 
 fn check(guard: &Guard, share: &Share) -> Result<(), ShareError> {
     let mut outcome = Ok(());
-    for lock in guard.locks.iter().rev() {
-        outcome = share.check(lock.threshold);
+    for lock in guard.locks().rev() {
+        outcome = share.check(lock.division.threshold());
         if outcome.is_ok() {
             break;
         }
@@ -169,23 +215,19 @@ fn check(guard: &Guard, share: &Share) -> Result<(), ShareError> {
     outcome
 }
 
-fn open(lock: &Lock, generation: u64, shares: &[Share]) -> Result<Opened, UnsealError> {
+fn open(lock: &Lock, shares: &[Share]) -> Result<Opened, UnsealError> {
+    let Lock { division, generation, .. } = *lock;
     let key = shamir::combine(shares)?;
-    match &lock.opens {
-        Opens::RootKey { generation, sealed } => {
-            let opened = aead_open(&key, &root_key_context(*generation), sealed)
+    let root_key = match &lock.opens {
+        Opens::RootKey(sealed) => {
+            let opened = aead_open(&key, &root_key_context(generation), sealed)
                 .map_err(|_| UnsealError::WrongShares)?;
-            let root_key = LockedKey::from_slice(opened.expose());
-            let root_key = Some(root_key.ok_or(UnsealError::WrongShares)?);
-            Ok(Opened { key, root_key, generation: *generation })
+            Some(LockedKey::from_slice(opened.expose()).ok_or(UnsealError::WrongShares)?)
         }
-        Opens::Known(expected) => {
-            if !equal(&key_check(&key), expected) {
-                return Err(UnsealError::WrongKey);
-            }
-            Ok(Opened { key, root_key: None, generation })
-        }
-    }
+        Opens::Known(expected) if equal(&key_check(&key), expected) => None,
+        Opens::Known(_) => return Err(UnsealError::WrongKey),
+    };
+    Ok(Opened { key, root_key, generation, shares: lock.shares(), division })
 }
 
 const CHECK_TAG: &[u8] = b"strongroom key check 1\0";

@@ -108,14 +108,6 @@ impl KeyringRecord {
         Self { previous: None, ..self.clone() }
     }
 
-    /// How many shares of this generation there are.
-    pub fn division_of(&self, generation: u64, configuration: &SealConfiguration) -> Division {
-        match &self.previous {
-            Some(previous) if previous.generation == generation => previous.division,
-            _ => configuration.division(),
-        }
-    }
-
     /// What opens by itself; empty where people hold shares.
     pub fn seals(&self) -> &[WrappedSealKey] {
         &self.seals

@@ -7,6 +7,7 @@ use futures_util::future::BoxFuture;
 use tokio::time::Instant;
 
 use super::consensus::Role;
+use super::receipts::needs_receipt;
 use super::service::{Service, is_at};
 use super::uploads::{SNAPSHOT, SNAPSHOT_FORCE, SNAPSHOT_LOAD, restores, with_body};
 use crate::cluster::{
@@ -74,6 +75,11 @@ impl Handler for Entrance {
 
     fn lets_go(&self, path: &str, arrived: Instant) -> bool {
         self.0.get().is_some_and(|service| service.lets_go(path, arrived))
+    }
+
+    fn receipt(&self, path: &str, request_id: &str) -> Option<BoxFuture<'static, ()>> {
+        let service = self.0.get().filter(|_| needs_receipt(path))?.clone();
+        Some(Box::pin(service.send_receipt(request_id.to_owned())))
     }
 
     fn metrics(&self, request: Request) -> BoxFuture<'static, Answer> {

@@ -19,7 +19,7 @@ use crate::client::{Address, Client, Config, Request, Tls};
 use crate::crypto::{LockedKey, equal};
 use crate::request::Error;
 use crate::seal::{
-    self, Added, KeyringRecord, SealConfiguration, Share, ShareCollector, UnsealError,
+    self, Added, KeyringRecord, SealConfiguration, Share, ShareCollector, ShareSet, UnsealError,
 };
 use crate::secret::Secret;
 use crate::sys::{Admitted, Answer, Challenge, Join, NodeControl as _};
@@ -294,7 +294,7 @@ impl Control {
             return Ok(());
         };
         self.open(Arc::new(keyring), &record)?;
-        self.keys().note_used(record.generation());
+        self.keys().note_used(ShareSet::of_record(&record));
         node.checkpoint().await;
         Ok(())
     }

@@ -61,11 +61,26 @@ pub async fn end_old_shares(control: &Control, pipeline: &Pipeline) -> Result<()
     if !keys.awaits_end() {
         return Ok(());
     }
-    let now = pipeline.clock.now();
-    let ended = pipeline.internal(|txn| keys.end_previous(&mut scope(txn), now)).await?;
-    keys.ended(now);
+    let arrived = keys.arrived(pipeline.clock.now());
+    let ended = pipeline.internal(|txn| keys.end_previous(&mut scope(txn), arrived)).await?;
+    keys.ended(arrived);
     if ended {
-        tracing::info!("the unseal keys of before the rekey have ended");
+        tracing::info!("the key shares of before the rekey have ended");
+    }
+    if keys.give_up_delivery(pipeline.clock.now()) {
+        warn_of_old_shares(control, pipeline).await?;
+    }
+    Ok(())
+}
+
+async fn warn_of_old_shares(control: &Control, pipeline: &Pipeline) -> Result<(), Error> {
+    let keys = control.keys();
+    if !keys.awaits_end() && pipeline.internal(|txn| keys.has_previous(&mut scope(txn))).await? {
+        tracing::warn!(
+            "the key shares of before the last rekey still open, as nobody has shown the new ones \
+             to this node: seal this node and unseal it with them, or make a root token with them, \
+             or rekey again"
+        );
     }
     Ok(())
 }
@@ -75,13 +90,7 @@ async fn look(control: &Control, pipeline: &Pipeline) -> Result<(), Error> {
     let counted = pipeline.internal(|txn| keys.count(&mut scope(txn))).await?;
     keys.counted(counted);
     pipeline.internal(|txn| keys.drop_bridge(&mut scope(txn))).await?;
-    if !keys.awaits_end() && control.keyring_record()?.is_some_and(|record| record.has_previous()) {
-        tracing::warn!(
-            "the unseal keys of before the last rekey still open, as nobody has shown the new ones \
-             to this node: seal this node and unseal it with them, or make a root token with them, \
-             or rekey again"
-        );
-    }
+    warn_of_old_shares(control, pipeline).await?;
     let rng = pipeline.rng.as_ref();
     let rotated = pipeline
         .internal(|txn| {
@@ -96,7 +105,7 @@ async fn look(control: &Control, pipeline: &Pipeline) -> Result<(), Error> {
     Ok(())
 }
 
-fn scope(txn: &mut Txn) -> Scope<'_> {
+pub(super) fn scope(txn: &mut Txn) -> Scope<'_> {
     txn.scope("root/sys/").within(ROOT_NAMESPACE)
 }
 

@@ -3,15 +3,17 @@
 use std::sync::PoisonError;
 
 use super::control::Control;
+use super::keys::scope;
 use super::unsealing::Way;
 use crate::crypto::LockedKey;
 use crate::pipeline::Pipeline;
 use crate::record::SystemKey;
 use crate::request::Error;
 use crate::seal::{
-    self, Division, KeyringRecord, Reseal, RootKey, SealConfiguration, SealKind, key_check,
+    self, Division, KeyringRecord, Reseal, RootKey, SealConfiguration, SealKind, ShareSet,
+    key_check,
 };
-use crate::sys::RecoveryRecord;
+use crate::sys::{NodeControl as _, RecoveryRecord};
 use crate::txn::Txn;
 
 /// A move that shares have authorised on this node. It is made by whoever is active: until then
@@ -19,6 +21,8 @@ use crate::txn::Txn;
 pub(super) struct Migration {
     /// The seal that the shares were of: of another one they authorise nothing.
     pub(super) from: SealConfiguration,
+    /// Those of before a rekey end under the same seal.
+    pub(super) shares: ShareSet,
     /// What the shares combine to: it becomes the recovery key, or the seal key.
     pub(super) key: LockedKey,
     pub(super) division: Division,
@@ -31,6 +35,8 @@ struct To<'a> {
     seals: Vec<seal::WrappedSealKey>,
     /// The new recovery key's, where there is another.
     check: Option<[u8; 32]>,
+    /// The shares that have authorised a migration; none where the same key is only wrapped anew.
+    migration: Option<ShareSet>,
 }
 
 impl Control {
@@ -58,7 +64,7 @@ impl Control {
             let (key, seals) = self.wrapped().await?;
             let kind = self.seals.kind().unwrap_or(now.kind());
             let configuration = now.rewrapped(kind);
-            let to = To { configuration, seal_key: &key, seals, check: None };
+            let to = To { configuration, seal_key: &key, seals, check: None, migration: None };
             self.write_seal(pipeline, &now, to).await?;
             tracing::info!("the root key is wrapped by the seals of the configuration");
             return Ok(());
@@ -67,13 +73,6 @@ impl Control {
         let Some(migration) = taken else {
             return Ok(());
         };
-        if migration.from != now && matches!(way, Way::ToSeals | Way::ToShares) {
-            tracing::warn!(
-                "the seal has changed since the keys for its migration were given: the migration \
-                 is forgotten; seal this node and give the present keys"
-            );
-            return Ok(());
-        }
         let outcome = self.migrate(pipeline, &now, way, &migration).await;
         // Whoever has sealed this node has called it off.
         if outcome.is_err() && !self.barrier.is_sealed() {
@@ -89,19 +88,31 @@ impl Control {
         way: Way,
         migration: &Migration,
     ) -> Result<(), Error> {
-        let Migration { key, division, .. } = migration;
+        let Migration { from, shares, key, division } = migration;
+        let hold = |txn: &mut Txn| self.keys().still_hold(&mut scope(txn), *shares);
+        if matches!(way, Way::ToSeals | Way::ToShares)
+            && (from != now || !pipeline.internal(hold).await?)
+        {
+            tracing::warn!(
+                "the seal has changed since the keys for its migration were given: the migration \
+                 is forgotten; seal this node and give the present keys"
+            );
+            return Ok(());
+        }
+        let migration = Some(*shares);
         match way {
             Way::ToSeals => {
                 let (seal_key, seals) = self.wrapped().await?;
                 let kind = self.seals.kind().unwrap_or(now.kind());
                 let configuration = now.migrated(kind, Division::WHOLE, Some(*division));
                 let check = Some(key_check(key));
-                let to = To { configuration, seal_key: &seal_key, seals, check };
+                let to = To { configuration, seal_key: &seal_key, seals, check, migration };
                 self.write_seal(pipeline, now, to).await?;
             }
             Way::ToShares => {
                 let configuration = now.migrated(SealKind::Shamir, *division, None);
-                let to = To { configuration, seal_key: key, seals: Vec::new(), check: None };
+                let to =
+                    To { configuration, seal_key: key, seals: Vec::new(), check: None, migration };
                 self.write_seal(pipeline, now, to).await?;
             }
             // Another node has made the move.
@@ -123,6 +134,11 @@ impl Control {
             if SealConfiguration::decode(&stored).ok().as_ref() != Some(before) {
                 return Err(Error::Unavailable("the seal has changed meanwhile".into()));
             }
+            if let Some(shares) = to.migration
+                && !self.keys().still_hold(&mut scope(txn), shares)?
+            {
+                return Err(Error::Unavailable("the shares have ended meanwhile".into()));
+            }
             let stored = txn.system(SystemKey::Keyring)?.ok_or(Error::Uninitialized)?;
             let record = KeyringRecord::decode(&stored).map_err(Error::internal)?;
             let keyring = record.follow(&*self.barrier.keyring()?).map_err(|error| {
@@ -130,7 +146,8 @@ impl Control {
             })?;
             let reseal = Reseal {
                 configuration: &to.configuration,
-                root_key: RootKey::Keep,
+                // Anyone may have the old one as the old seal has sealed it: it is part of a joiner's challenge.
+                root_key: if to.migration.is_some() { RootKey::Renew } else { RootKey::Keep },
                 seal_key: to.seal_key,
                 seals: to.seals.clone(),
                 previous: None,

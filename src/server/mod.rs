@@ -30,6 +30,7 @@ mod owner;
 mod patience;
 mod process;
 mod reads;
+mod receipts;
 mod recovery;
 mod redirects;
 mod refounding;

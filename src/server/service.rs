@@ -407,6 +407,10 @@ impl Service {
                 Wanted::Answer => {
                     self.pipeline.handle_in(&forwarded.request, term, forwarded.witness).await
                 }
+                Wanted::Receipt => {
+                    self.take_receipt(&forwarded.request.id);
+                    Ok(Reply::default())
+                }
                 Wanted::Verdict => {
                     let judged = Box::pin(self.pipeline.judge_in(&forwarded.request, term)).await;
                     judged.map(|()| Reply::default())

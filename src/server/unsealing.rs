@@ -8,9 +8,9 @@ use super::joining::parse_share;
 use super::migration::Migration;
 use super::removal::REMOVED;
 use crate::barrier::Keyring;
-use crate::record::SystemKey;
+use crate::record::{Ciphertext, StoredKey, SystemKey};
 use crate::request::Error;
-use crate::seal::{Guard, KeyringRecord, Quorum, SealConfiguration, UnsealError};
+use crate::seal::{Guard, KeyringRecord, Opened, Quorum, SealConfiguration, UnsealError};
 use crate::secret::Secret;
 use crate::sys::{NodeControl as _, RecoveryRecord};
 
@@ -110,14 +110,10 @@ impl Control {
             keyring.map_err(|error| Error::BadRequest(UnsealError::Keyring(error).to_string()))?;
         self.open(Arc::new(keyring), &record)?;
         if migrates {
-            let division = match way {
-                Way::ToShares => configuration.recovery().map(|recovery| recovery.division),
-                _ => Some(record.division_of(opened.generation, &configuration)),
-            };
-            let division = division.ok_or_else(|| Error::internal("no recovery key"))?;
-            self.await_migration(Migration { from: configuration, key: opened.key, division });
-        } else if way == Way::Shares && opened.generation == record.generation() {
-            self.keys().note_used(opened.generation);
+            let Opened { key, division, shares, .. } = opened;
+            self.await_migration(Migration { from: configuration, shares, key, division });
+        } else if opened.shares == guard.newest() {
+            self.keys().note_used(opened.shares);
         }
         Ok(())
     }
@@ -162,21 +158,26 @@ impl Control {
     ) -> Result<Arc<Guard>, Error> {
         let recovery = configuration.recovery().ok_or_else(|| no_recovery_key(way))?;
         let mut known = self.recovery_guard.lock().await;
-        if let Some((of, guard)) = known.as_ref()
-            && of == configuration
+        let read = |key: &StoredKey| {
+            let found = self.consensus.view().get(key).map_err(Error::internal)?;
+            Ok::<_, Error>(found.map(|found| found.value))
+        };
+        if let Some(known) = known.as_ref()
+            && known.configuration == *configuration
+            && read(&known.stored)?.as_ref() == Some(&known.value)
         {
-            return Ok(guard.clone());
+            return Ok(known.guard.clone());
         }
         let keyring = self.keyring_by_seals(record).await?;
         let key = crate::key::Key::new(format!("root/core/{}", RecoveryRecord::PATH));
         let stored = keyring.stored_key(&key);
-        let value = self.consensus.view().get(&stored).map_err(Error::internal)?;
-        let value = value.ok_or_else(|| no_recovery_key(way))?.value;
+        let value = read(&stored)?.ok_or_else(|| no_recovery_key(way))?;
         let (_, check) = keyring.open_record(&stored, &value).map_err(Error::internal)?;
         let check = serde_json::from_slice::<RecoveryRecord>(check.expose());
         let check = check.map_err(|error| Error::damaged(&error))?;
-        let guard = Arc::new(Guard::of_key(recovery.division, recovery.generation, check.check()?));
-        *known = Some((*configuration, guard.clone()));
+        let guard = Arc::new(check.guard(recovery)?);
+        *known =
+            Some(KnownGuard { guard: guard.clone(), configuration: *configuration, stored, value });
         Ok(guard)
     }
 
@@ -226,8 +227,17 @@ pub async fn unseal_by_seals(control: Arc<Control>) {
 /// What shares this node was given. In its memory alone.
 pub(super) type Shares = std::sync::Mutex<Quorum>;
 
-/// What recovery shares are given for under this configuration. Held while the seals are asked.
-pub(super) type RecoveryGuard = tokio::sync::Mutex<Option<(SealConfiguration, Arc<Guard>)>>;
+/// Held while the seals are asked.
+pub(super) type RecoveryGuard = tokio::sync::Mutex<Option<KnownGuard>>;
+
+/// What recovery shares are given for, and what that was made of.
+pub(super) struct KnownGuard {
+    guard: Arc<Guard>,
+    configuration: SealConfiguration,
+    stored: StoredKey,
+    /// The [`RecoveryRecord`].
+    value: Ciphertext,
+}
 
 const MAY_BE_BEHIND: &str = "the shares do not open the root key that this node knows, but it has \
                              not caught up with a leader since it started, and they may be newer: try \

@@ -50,7 +50,7 @@ pub use control::{
 };
 pub use counters::contents;
 pub use first::{system_entry, write_first_records, write_missing_records};
-pub use keys::{Keys, RecoveryRecord, SealWrapper, SharesOnly};
+pub use keys::{Arrived, Keys, RECEIPT_TIME, RecoveryRecord, SealWrapper, SharesOnly};
 pub use past::shown_past;
 pub use process::Process;
 pub use raft::{

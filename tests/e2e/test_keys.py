@@ -285,6 +285,23 @@ class Pgp(Keys):
     def read(self, text):
         return self.gpg("--decrypt", input=base64.b64decode(text)).decode()
 
+    def backup_is_replaced_once_verified(self, before, key):
+        """The answer of the rekey that holds afterwards."""
+        shares = [self.read(text) for text in before["keys_base64"]]
+        wanted = dict(secret_shares=1, secret_threshold=1, pgp_keys=[key], backup=True, require_verification=True)
+
+        def is_kept(answer):
+            self.assertEqual(self.node.read("sys/rekey/backup").data()["nonce"], answer["nonce"])
+
+        is_kept(self.rekey(self.node, shares, **wanted))
+        self.expect(self.node.delete("sys/rotate/root/init"), 204)
+        is_kept(before)
+        answer = self.rekey(self.node, shares, **wanted)
+        given = {"key": self.read(answer["keys_base64"][0]), "nonce": answer["verification_nonce"]}
+        self.assertTrue(self.node.write("sys/rekey/verify", given).json()["complete"])
+        is_kept(answer)
+        return answer
+
     def test_shares_and_root_token_are_for_their_holders_alone(self):
         client = Client(harness.STRONGROOM, self.node, self.folder)
         files = f"{self.file},{self.file}"
@@ -305,6 +322,7 @@ class Pgp(Keys):
         kept = self.expect(self.node.read("sys/rekey/backup"), 200).data()
         [print] = set(answer["pgp_fingerprints"])
         self.assertEqual(kept["keys_base64"], {print: answer["keys_base64"]})
+        answer = self.backup_is_replaced_once_verified(answer, key)
         self.expect(self.node.delete("sys/rekey/backup"), 204)
         self.expect(self.node.read("sys/rekey/backup"), 400)
         shares = [self.read(text) for text in answer["keys_base64"]]

@@ -30,7 +30,7 @@ fn possible(fault: Fault) -> &'static [Fault] {
         Fault::Standby | Fault::PowerCutOfOne => {
             &[Fault::Rotate, Fault::Rekey, Fault::Snapshot, Fault::Hogs]
         }
-        // No rekey: a node that lives on may have given its answer to nobody, and ends the old shares.
+        // No rekey: a node that lives on may keep one half done, or answer it when all is healed.
         Fault::Majority
         | Fault::Terminate
         | Fault::PauseLeader

@@ -55,3 +55,20 @@ fn another_generation_makes_a_fresh_start() {
         assert_eq!(quorum.progress(), 1, "{generation}");
     }
 }
+
+#[test]
+fn shares_that_end_while_they_are_given_are_forgotten() {
+    let ((old_key, old_division, old), (key, division, _)) = (key_of(5, 3), key_of(3, 2));
+    let newest = || Guard::of_key(division, 2, key_check(&key));
+    let both = newest().or_key(old_division, 1, key_check(&old_key));
+    let last_given_to = |guard: &Guard| {
+        let mut quorum = Quorum::default();
+        for share in &old[..2] {
+            assert!(quorum.offer(&SystemRng, &both, copy(share)).unwrap().is_none());
+        }
+        let opened = quorum.offer(&SystemRng, guard, copy(&old[2]));
+        (opened.map(|opened| opened.map(|opened| opened.division)), quorum.progress())
+    };
+    assert_eq!(last_given_to(&both), (Ok(Some(old_division)), 3));
+    assert_eq!(last_given_to(&newest()), (Err(UnsealError::WrongKey), 0));
+}

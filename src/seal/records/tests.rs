@@ -102,7 +102,6 @@ fn until_the_new_shares_have_arrived_the_old_ones_open_too() {
     };
     assert_eq!(opens(&both, &old.shares[1..]), Ok(Some(1)));
     assert_eq!(opens(&both, &new.shares[1..4]), Ok(Some(2)));
-    assert_eq!(both.division_of(1, &next), configuration.division());
     let ended = both.without_previous();
     assert_eq!(opens(&ended, &old.shares), Err(UnsealError::WrongShares));
     assert_eq!(opens(&ended, &new.shares[..3]), Ok(Some(2)));

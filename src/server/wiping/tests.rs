@@ -37,7 +37,8 @@ async fn the_key_of_a_migration_goes_when_a_node_has_sealed_itself_and_not_befor
     let node = node(Arc::new(Alone::default()));
     let (division, key) = (Division::new(1, 1).unwrap(), LockedKey::generate(&SystemRng));
     let from = SealConfiguration::of_shares(division);
-    node.control.await_migration(Migration { from, key, division });
+    let shares = crate::seal::Guard::of_key(division, 1, [0; 32]).newest();
+    node.control.await_migration(Migration { from, shares, key, division });
     forget(&node.service);
     assert!(node.control.migration.lock().unwrap().is_some());
     node.control.barrier.close();

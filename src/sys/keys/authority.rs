@@ -11,7 +11,8 @@ use crate::log::BoxFuture;
 use crate::record::SystemKey;
 use crate::request::Error;
 use crate::seal::{
-    Guard, KeyringRecord, Opened, SealConfiguration, Share, UnsealError, WrappedSealKey,
+    Division, Guard, KeyringRecord, Opened, Recovery, SealConfiguration, Share, UnsealError,
+    WrappedSealKey, key_check,
 };
 use crate::secret::Secret;
 use crate::txn::Scope;
@@ -45,18 +46,52 @@ impl SealWrapper for SharesOnly {
 pub struct RecoveryRecord {
     /// Base64.
     check: String,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    previous: Option<PreviousKey>,
+}
+
+/// The recovery key of before a rekey, while nobody is known to have the new shares.
+#[derive(Deserialize, Serialize)]
+struct PreviousKey {
+    check: String,
+    generation: u64,
+    shares: u8,
+    threshold: u8,
 }
 
 impl RecoveryRecord {
     pub fn new(check: [u8; 32]) -> Self {
-        Self { check: STANDARD.encode(check) }
+        Self { check: STANDARD.encode(check), previous: None }
     }
 
+    pub(super) fn with_previous(self, opened: Option<&Opened>) -> Self {
+        let previous = opened.map(|opened| PreviousKey {
+            check: STANDARD.encode(key_check(&opened.key)),
+            generation: opened.generation,
+            shares: opened.division.shares(),
+            threshold: opened.division.threshold(),
+        });
+        Self { previous, ..self }
+    }
+
+    pub(super) fn without_previous(self) -> Self {
+        self.with_previous(None)
+    }
+
+    /// What recovery shares are given for.
+    ///
     /// # Errors
     /// Where the record is damaged.
-    pub fn check(&self) -> Result<[u8; 32], Error> {
-        let bytes = STANDARD.decode(&self.check).map_err(Error::internal)?;
-        bytes.try_into().map_err(|_| Error::internal("the recovery key's record is damaged"))
+    pub fn guard(&self, recovery: Recovery) -> Result<Guard, Error> {
+        let decoded = |check: &str| -> Result<[u8; 32], Error> {
+            let bytes = STANDARD.decode(check).map_err(Error::internal)?;
+            bytes.try_into().map_err(|_| Error::internal("the recovery key's record is damaged"))
+        };
+        let guard = Guard::of_key(recovery.division, recovery.generation, decoded(&self.check)?);
+        let Some(previous) = &self.previous else { return Ok(guard) };
+        let division = Division::new(previous.shares.into(), previous.threshold.into())
+            .map_err(Error::internal)?;
+        Ok(guard.or_key(division, previous.generation, decoded(&previous.check)?))
     }
 
     /// In the namespace's `core/`.
@@ -70,7 +105,7 @@ pub(super) struct Sealing {
     /// Of the record: never older than what this node uses.
     pub(super) keyring: Keyring,
     /// Of the recovery key, where there is one.
-    check: Option<[u8; 32]>,
+    pub(super) recovery: Option<RecoveryRecord>,
 }
 
 impl Keys {
@@ -78,12 +113,11 @@ impl Keys {
         let (record, keyring) = self.keyring(storage)?;
         let stored = storage.system(SystemKey::SealConfiguration)?.ok_or(Error::Uninitialized)?;
         let configuration = SealConfiguration::decode(&stored).map_err(Error::internal)?;
-        let check = match configuration.recovery() {
+        let recovery = match configuration.recovery() {
             Some(_) => storage.beside(CORE, |core| core.get(RecoveryRecord::PATH))?,
             None => None,
         };
-        let check = check.map(|record: RecoveryRecord| record.check()).transpose()?;
-        Ok(Sealing { configuration, record, keyring, check })
+        Ok(Sealing { configuration, record, keyring, recovery })
     }
 
     pub(super) fn keyring(
@@ -103,11 +137,10 @@ impl Keys {
 }
 
 impl Sealing {
-    /// Whether these were the shares of a rekey whose shares of before open too.
-    pub(super) fn shows_new_shares(&self, opened: &Opened) -> bool {
-        opened.root_key.is_some()
-            && self.record.has_previous()
-            && opened.generation == self.record.generation()
+    pub(super) fn has_previous(&self) -> bool {
+        self.recovery
+            .as_ref()
+            .map_or(self.record.has_previous(), |record| record.previous.is_some())
     }
 
     /// What people's shares open.
@@ -115,10 +148,8 @@ impl Sealing {
         if !self.configuration.kind().opens_itself() {
             return Ok(Guard::of_root_key(&self.configuration, &self.record));
         }
-        match (self.configuration.recovery(), self.check) {
-            (Some(recovery), Some(check)) => {
-                Ok(Guard::of_key(recovery.division, recovery.generation, check))
-            }
+        match (self.configuration.recovery(), &self.recovery) {
+            (Some(recovery), Some(record)) => record.guard(recovery),
             _ => Err(Error::bad_request(
                 "this cluster has no recovery key: it was initialised without recovery shares",
             )),

@@ -26,7 +26,7 @@ pub(super) fn routes() -> Vec<Route<Node>> {
     templates.map(|template| Route::new(template, help).read(read).delete(delete)).into()
 }
 
-#[derive(Deserialize, Serialize)]
+#[derive(Clone, Deserialize, Serialize)]
 pub(super) struct Backup {
     /// Of the rekey that made them.
     pub(super) nonce: String,
@@ -34,14 +34,22 @@ pub(super) struct Backup {
     pub(super) keys: BTreeMap<String, Vec<String>>,
 }
 
-pub(super) fn put(storage: &mut Scope<'_>, target: Target, backup: &Backup) -> Result<(), Error> {
+pub(super) fn put(
+    storage: &mut Scope<'_>,
+    target: Target,
+    backup: Option<&Backup>,
+) -> Result<(), Error> {
+    let Some(backup) = backup else { return Ok(()) };
     storage.beside(CORE, |core| core.put(path(target), backup))
 }
 
 async fn read(call: &mut Call<'_, Node>, _: NoParams) -> Result<Reply, Error> {
-    let path = path(target(call));
-    let backup: Option<Backup> = call.storage.beside(CORE, |core| core.get(path))?;
-    let backup = backup.ok_or_else(|| Error::bad_request("no backed-up keys found"))?;
+    let target = target(call);
+    let unverified =
+        call.state.keys().unverified_backup(&mut call.storage, target, |backup| backup.clone())?;
+    let stored = call.storage.beside(CORE, |core| core.get(path(target)))?;
+    let backup =
+        unverified.or(stored).ok_or_else(|| Error::bad_request("no backed-up keys found"))?;
     let base64 = |texts: &Vec<String>| -> Vec<String> {
         let bytes = |text: &String| of_hex(text).map(|bytes| STANDARD.encode(&*bytes));
         texts.iter().filter_map(bytes).collect()
@@ -52,8 +60,9 @@ async fn read(call: &mut Call<'_, Node>, _: NoParams) -> Result<Reply, Error> {
 }
 
 async fn delete(call: &mut Call<'_, Node>, _: NoParams) -> Result<Reply, Error> {
-    let path = path(target(call));
-    call.storage.beside(CORE, |core| core.delete(path))?;
+    let target = target(call);
+    call.state.keys().unverified_backup(&mut call.storage, target, Option::take)?;
+    call.storage.beside(CORE, |core| core.delete(path(target)))?;
     Ok(Reply::default())
 }
 

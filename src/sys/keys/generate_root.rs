@@ -11,7 +11,6 @@ use super::authority::{CORE, Sealing, refused, share};
 use super::rekey::NONCE_NEEDED;
 use super::{Keys, Node};
 use crate::auth::token::TokenStore;
-use crate::clock::Timestamp;
 use crate::crypto::PgpKey;
 use crate::framework::{Call, NoParams, Route};
 use crate::record::Leadership;
@@ -241,8 +240,8 @@ impl Keys {
             Encoding::OneTimePassword(otp) => Encoded::Pad(Secret::new(otp.expose().clone())),
             Encoding::Pgp(key) => Encoded::Pgp(key.clone()),
         };
-        if sealing.shows_new_shares(&opened) {
-            state.given = Some((opened.generation, Timestamp(0)));
+        if sealing.has_previous() && opened.shares == guard.newest() {
+            state.newest.used = Some(opened.shares);
         }
         Ok(Given::Complete(status, encoding))
     }

@@ -7,11 +7,13 @@
 mod authority;
 mod backup;
 mod generate_root;
+mod previous;
 mod rekey;
 mod rekey_routes;
 mod rotation;
 
 pub use authority::{RecoveryRecord, SealWrapper, SharesOnly};
+pub use previous::{Arrived, RECEIPT_TIME};
 
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
@@ -21,6 +23,7 @@ use crate::clock::Timestamp;
 use crate::framework::Route;
 use crate::txn::Scope;
 use generate_root::GenerateRoot;
+use previous::Whereabouts;
 use rekey::Rekey;
 
 pub(super) fn routes() -> Vec<Route<Node>> {
@@ -42,8 +45,7 @@ struct State {
     rekey: Option<Rekey>,
     recovery: Option<Rekey>,
     root: Option<GenerateRoot>,
-    /// The generation of shares that were given out, and from when on the old ones may end.
-    given: Option<(u64, Timestamp)>,
+    newest: Whereabouts,
     /// The generation of a bridge that was there when last looked.
     bridge: u64,
     /// The term, and how many of this process's encryptions under it are written down.
@@ -58,16 +60,8 @@ impl Keys {
     /// Drops what was given: when leadership ends, and on seal.
     pub fn forget(&self) {
         let mut state = self.state();
-        let counted = state.counted;
-        // That someone has the new shares is true under any leader; that an answer was on its way
-        // is known to the one who gave it alone.
-        let given = state.given.filter(|(_, since)| *since == Timestamp(0));
-        *state = State { counted, given, ..State::default() };
-    }
-
-    /// Whoever unseals with shares of this generation has them: the ones before may end.
-    pub fn note_used(&self, generation: u64) {
-        self.state().given = Some((generation, Timestamp(0)));
+        *state =
+            State { counted: state.counted, newest: state.newest.proven(), ..State::default() };
     }
 
     fn state(&self) -> MutexGuard<'_, State> {

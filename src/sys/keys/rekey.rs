@@ -9,7 +9,7 @@ use serde_json::{Map, Value, json};
 use super::Keys;
 use super::authority::{CORE, RecoveryRecord, Sealing, refused};
 use super::backup::{self, Backup};
-use crate::clock::Timestamp;
+use super::previous::Answered;
 use crate::crypto::{LockedKey, PgpKey};
 use crate::record::{Leadership, SystemKey};
 use crate::request::Error;
@@ -48,6 +48,8 @@ struct Made {
     key: LockedKey,
     nonce: String,
     quorum: Quorum,
+    /// Not stored yet: it would take the place of that of the shares that hold.
+    backup: Option<Backup>,
 }
 
 /// What `init` was asked for.
@@ -61,6 +63,7 @@ pub(super) struct Wanted {
 /// A request, as far as a rekey looks at it.
 pub(super) struct Given<'a> {
     pub(super) target: Target,
+    pub(super) request_id: &'a str,
     pub(super) nonce: &'a str,
     pub(super) share: Share,
     pub(super) rng: &'a dyn Rng,
@@ -179,7 +182,7 @@ impl Keys {
         storage: &mut Scope<'_>,
         given: Given<'_>,
     ) -> Result<Gave, Error> {
-        let Given { target, nonce, share, rng, wrapped } = given;
+        let Given { target, request_id, nonce, share, rng, wrapped } = given;
         let sealing = self.sealing(storage)?;
         let generation = generation(&sealing, target)?;
         let guard = sealing.guard()?;
@@ -210,16 +213,13 @@ impl Keys {
         }
         let shares = seal::split(rng, &key, rekey.division);
         let (texts, kept) = texts(rng, &rekey.pgp_keys, &shares)?;
-        if rekey.backup {
-            let backup = Backup { nonce: rekey.nonce.clone(), keys: kept };
-            backup::put(storage, target, &backup)?;
-        }
+        let backup = rekey.backup.then(|| Backup { nonce: rekey.nonce.clone(), keys: kept });
         let mut reply = reply(rekey, &texts);
         if rekey.verification {
             let verification = rng.uuid();
             reply.insert("verification_nonce".into(), json!(verification));
             let nonce = verification.clone();
-            rekey.made = Some(Made { key, nonce: verification, quorum: Quorum::default() });
+            rekey.made = Some(Made { key, nonce: verification, quorum: Quorum::default(), backup });
             drop(state);
             // Shares that reached nobody cannot be given back: others are made then.
             self.afterwards(storage, move |state, stands| {
@@ -232,16 +232,18 @@ impl Keys {
             });
             return Ok(Gave::Answer(reply));
         }
-        let previous = (!opens_itself).then_some(&opened);
+        backup::put(storage, target, backup.as_ref())?;
+        let previous = Some(&opened);
         let to = Next { key: &key, division: rekey.division, seals: Vec::new(), previous };
         change(storage, rng, &sealing, target, to)?;
         drop(state);
-        if target == Target::Barrier {
-            let next = sealing.configuration.generation().saturating_add(1);
-            self.afterwards(storage, move |state, stands| {
-                state.given = stands.map(|now| (next, now)).or(state.given);
-            });
-        }
+        let (shares, request_id) =
+            (self.sealing(storage)?.guard()?.newest(), request_id.to_owned());
+        self.afterwards(storage, move |state, stands| {
+            if let Some(at) = stands {
+                state.newest.answered = Some(Answered { shares, request_id, at });
+            }
+        });
         Ok(Gave::Answer(reply))
     }
 
@@ -322,9 +324,27 @@ impl Keys {
         if given.is_none() {
             return Ok(verification(rekey));
         }
+        backup::put(storage, target, made.backup.as_ref())?;
         let to = Next { key: &made.key, division, seals: Vec::new(), previous: None };
         change(storage, rng, &sealing, target, to)?;
         Ok(object(json!({ "nonce": nonce, "complete": true })))
+    }
+
+    /// Shows `look` the backup of shares that are being verified; `None` where none are.
+    pub(super) fn unverified_backup(
+        &self,
+        storage: &mut Scope<'_>,
+        target: Target,
+        look: impl FnOnce(&mut Option<Backup>) -> Option<Backup>,
+    ) -> Result<Option<Backup>, Error> {
+        if self.state().slot(target).is_none() {
+            return Ok(None);
+        }
+        // The seal may have been changed for one without recovery keys.
+        let Ok(generation) = generation(&self.sealing(storage)?, target) else { return Ok(None) };
+        let mut state = self.state();
+        let rekey = live(state.slot(target), storage.leadership(), generation);
+        Ok(rekey.and_then(|rekey| look(&mut rekey.made.as_mut()?.backup)))
     }
 
     /// Renews the root key, where no people are needed to wrap it.
@@ -349,42 +369,6 @@ impl Keys {
         let key = LockedKey::generate(&crate::rng::SystemRng);
         let wrapped = self.wrapper.wrap(&key).await?;
         Ok((key, wrapped))
-    }
-
-    /// Ends the shares of before a rekey, once the new ones had time to arrive; `true` where it
-    /// did.
-    ///
-    /// # Errors
-    /// Where a record cannot be read.
-    pub fn end_previous(&self, storage: &mut Scope<'_>, now: Timestamp) -> Result<bool, Error> {
-        let Some((generation, since)) = self.state().given else {
-            return Ok(false);
-        };
-        if now.0 < since.0.saturating_add(ARRIVAL_MILLISECONDS) {
-            return Ok(false);
-        }
-        let (record, _) = self.keyring(storage)?;
-        let ends = record.generation() == generation && record.has_previous();
-        if ends {
-            storage.put_system(SystemKey::Keyring, record.without_previous().encode())?;
-        }
-        Ok(ends)
-    }
-
-    /// Whether [`Self::end_previous`] has anything to look at.
-    pub fn awaits_end(&self) -> bool {
-        self.state().given.is_some()
-    }
-
-    /// [`Self::end_previous`] is committed, or had nothing to do.
-    pub fn ended(&self, now: Timestamp) {
-        let mut state = self.state();
-        if state
-            .given
-            .is_some_and(|(_, since)| now.0 >= since.0.saturating_add(ARRIVAL_MILLISECONDS))
-        {
-            state.given = None;
-        }
     }
 
     /// Drops the bridge of a rekey that was there already when last asked: by then every unsealed
@@ -433,15 +417,12 @@ fn change(
 ) -> Result<(), Error> {
     if target == Target::Recovery {
         let configuration = sealing.configuration.with_recovery(next.division);
-        let record = RecoveryRecord::new(key_check(next.key));
+        let record = RecoveryRecord::new(key_check(next.key)).with_previous(next.previous);
         storage.beside(CORE, |core| core.put(RecoveryRecord::PATH, &record))?;
         return storage.put_system(SystemKey::SealConfiguration, configuration.encode());
     }
     let configuration = sealing.configuration.next_of(next.division);
-    let threshold_of = |generation| sealing.record.division_of(generation, &sealing.configuration);
-    let previous = next
-        .previous
-        .map(|opened| (&opened.key, opened.generation, threshold_of(opened.generation)));
+    let previous = next.previous.map(|opened| (&opened.key, opened.generation, opened.division));
     let to = Reseal {
         configuration: &configuration,
         root_key: RootKey::Renew,
@@ -517,6 +498,3 @@ pub(super) const NONCE_NEEDED: &str =
     "keys were given for the operation under way: give its nonce to cancel it";
 
 const NO_CONFIGURATION: &str = "no rekey configuration found";
-
-/// How long an answer with new shares may take to its client before the old ones end.
-const ARRIVAL_MILLISECONDS: u64 = 3_000;

@@ -114,8 +114,9 @@ async fn update(call: &mut Call<'_, Node>, input: Update) -> Result<Reply, Error
     let mut wrapped = None;
     loop {
         let share = share(input.key.as_ref())?;
-        let nonce = &input.nonce;
-        let given = Given { target, nonce, share, rng: call.rng, wrapped: wrapped.take() };
+        let (request_id, nonce) = (&call.request.id, &input.nonce);
+        let given =
+            Given { target, request_id, nonce, share, rng: call.rng, wrapped: wrapped.take() };
         match keys.give_rekey(&mut call.storage, given)? {
             Gave::Answer(answer) => return reply(call, answer),
             // Key services are asked for nobody who has not shown enough keys.
@@ -140,8 +141,14 @@ async fn cancel_verification(call: &mut Call<'_, Node>, input: Cancel) -> Result
 
 async fn verify(call: &mut Call<'_, Node>, input: Update) -> Result<Reply, Error> {
     let share = share(input.key.as_ref())?;
-    let given =
-        Given { target: target(call), nonce: &input.nonce, share, rng: call.rng, wrapped: None };
+    let given = Given {
+        target: target(call),
+        request_id: &call.request.id,
+        nonce: &input.nonce,
+        share,
+        rng: call.rng,
+        wrapped: None,
+    };
     let answer = call.state.keys().verify_rekey(&mut call.storage, given)?;
     reply(call, answer)
 }

@@ -10,9 +10,9 @@ use strongroom::barrier::Repeat;
 use strongroom::clock::Timestamp;
 use strongroom::mount::ROOT_NAMESPACE;
 use strongroom::record::SystemKey;
-use strongroom::request::{Error, Operation};
+use strongroom::request::{Error, Operation, Request};
 use strongroom::rng::SystemRng;
-use strongroom::seal::{KeyringRecord, SealConfiguration, initialise};
+use strongroom::seal::{KeyringRecord, SealConfiguration, ShareSet, initialise};
 use strongroom::txn::Txn;
 
 use crate::harness::{START, Server, data, line};
@@ -88,6 +88,30 @@ fn tend<T>(
     server.block_on(server.pipeline.internal(work)).unwrap()
 }
 
+/// A share for a rekey, in a request of this id.
+fn give_as(server: &Server, id: &str, share: &str, nonce: &Value) -> Map<String, Value> {
+    let request = Request {
+        id: id.into(),
+        operation: Operation::Update,
+        path: "sys/rekey/update".into(),
+        params: json!({ "key": share, "nonce": nonce }).as_object().cloned().unwrap(),
+        ..Request::default()
+    };
+    data(server.block_on(server.pipeline.handle(&request)).unwrap())
+}
+
+fn after(seconds: u64) -> Timestamp {
+    Timestamp(START.0 + seconds * 1000)
+}
+
+/// Whether the active node ends old shares at this time.
+fn ends(server: &Server, now: Timestamp) -> bool {
+    let arrived = server.keys.arrived(now);
+    let ended = tend(server, |scope| server.keys.end_previous(scope, arrived));
+    server.keys.ended(arrived);
+    ended
+}
+
 #[test]
 fn after_a_rekey_the_new_shares_open_and_soon_the_old_ones_do_not() {
     let (server, old) = initialised(5, 3);
@@ -97,7 +121,8 @@ fn after_a_rekey_the_new_shares_open_and_soon_the_old_ones_do_not() {
     let nonce = &begun["nonce"];
     let mut answer = Map::new();
     for (index, share) in old[..3].iter().enumerate() {
-        answer = put(&server, "sys/rekey/update", &json!({ "key": share, "nonce": nonce }));
+        answer = give_as(&server, &index.to_string(), share, nonce);
+        server.keys.note_delivered(&index.to_string(), START);
         if index < 2 {
             assert_eq!(answer["progress"], index + 1);
         }
@@ -113,12 +138,7 @@ fn after_a_rekey_the_new_shares_open_and_soon_the_old_ones_do_not() {
     // Nobody is known to have the new ones yet: either opens.
     assert_eq!(opens(&server, &new[1..]), Ok(Some(2)));
     assert_eq!(opens(&server, &old[..3]), Ok(Some(1)));
-    let end = |seconds: u64| {
-        let now = Timestamp(START.0 + seconds * 1000);
-        let ended = tend(&server, |scope| server.keys.end_previous(scope, now));
-        server.keys.ended(now);
-        ended
-    };
+    let end = |seconds| ends(&server, after(seconds));
     assert!(!end(2));
     assert!(end(3));
     assert!(!end(4));
@@ -137,15 +157,15 @@ fn when_the_new_shares_were_lost_with_their_node_the_old_ones_begin_again() {
     server.log.change_leadership();
     server.keys.forget();
     let far = Timestamp(START.0 + 1_000_000);
-    assert!(!tend(&server, |scope| server.keys.end_previous(scope, far)));
+    assert!(!ends(&server, far));
     let new = rekeyed(&server, &old[1..], &json!({ "secret_shares": 2, "secret_threshold": 2 }));
     let new = texts(&new, "keys");
     assert_eq!(opens(&server, &new), Ok(Some(3)));
     assert_eq!(opens(&server, &texts(&lost, "keys")).ok().flatten(), None);
     // Whoever unseals with the new ones has them.
-    server.keys.note_used(3);
+    server.keys.note_used(ShareSet::of_record(&record(&server)));
     server.keys.forget();
-    assert!(tend(&server, |scope| server.keys.end_previous(scope, START)));
+    assert!(ends(&server, START));
     assert!(opens(&server, &old[..2]).is_err());
 }
 
@@ -459,15 +479,26 @@ fn without_a_token_what_keys_were_given_for_is_cancelled_by_its_nonce_alone() {
 fn the_old_shares_end_three_seconds_after_the_new_ones_were_answered() {
     let (server, old) = initialised(1, 1);
     let nonce = put(&server, "sys/rekey/init", &one())["nonce"].clone();
-    let set_time = server.timer();
-    server.log.before_next_proposal(move |_| set_time(60));
-    put(&server, "sys/rekey/update", &json!({ "key": old[0], "nonce": nonce }));
-    let ends = |seconds: u64| {
-        let now = Timestamp(START.0 + seconds * 1000);
-        tend(&server, |scope| server.keys.end_previous(scope, now))
-    };
-    assert!(!ends(62), "the commit took a minute");
-    assert!(ends(63));
+    give_as(&server, "last", &old[0], &nonce);
+    server.keys.note_delivered("another", START);
+    assert!(!ends(&server, after(59)), "its client may be gone");
+    server.keys.note_delivered("last", after(60));
+    assert!(!ends(&server, after(62)));
+    assert!(ends(&server, after(63)));
+}
+
+/// As after a restore.
+#[test]
+fn other_shares_of_the_same_generation_end_no_old_ones() {
+    let [server, other] = [(); 2].map(|()| {
+        let (server, old) = initialised(1, 1);
+        rekeyed(&server, &old, &one());
+        server
+    });
+    for (used, expected) in [(&other, false), (&server, true)] {
+        server.keys.note_used(ShareSet::of_record(&record(used)));
+        assert_eq!(ends(&server, START), expected);
+    }
 }
 
 #[test]
@@ -480,7 +511,7 @@ fn while_the_new_shares_were_not_answered_the_old_ones_hold() {
     });
     let far = Timestamp(START.0 + 1_000_000);
     assert!(!server.keys.awaits_end());
-    assert!(!tend(&server, |scope| server.keys.end_previous(scope, far)));
+    assert!(!ends(&server, far));
     assert_eq!(opens(&server, &old), Ok(Some(1)));
 }
 
@@ -490,12 +521,11 @@ fn new_shares_that_make_a_root_token_end_the_old_ones() {
     let new = texts(&rekeyed(&server, &old, &one()), "keys");
     server.log.change_leadership();
     server.keys.forget();
-    let ends = || tend(&server, |scope| server.keys.end_previous(scope, START));
     for (shares, expected) in [(&old, false), (&new, true)] {
         let nonce = put(&server, "sys/generate-root/attempt", &json!({}))["nonce"].clone();
         let give = json!({ "key": shares[0], "nonce": nonce });
         assert_eq!(put(&server, "sys/generate-root/update", &give)["complete"], true);
-        assert_eq!(ends(), expected);
+        assert_eq!(ends(&server, START), expected);
     }
     assert!(opens(&server, &old).is_err());
     assert_eq!(opens(&server, &new), Ok(Some(2)));
