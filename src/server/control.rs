@@ -78,7 +78,7 @@ pub struct Control {
     was_open: AtomicBool,
     /// A cluster that this node has asked to join.
     pub(super) pending: std::sync::Mutex<Option<Pending>>,
-    /// Of two that initialise at once, one waits.
+    /// Of two that initialise or join at once, one waits.
     pub(super) initialising: tokio::sync::Mutex<()>,
     /// Held from an admission's first look at the members until the newcomer is one.
     pub(super) admitting: tokio::sync::Mutex<()>,

@@ -159,6 +159,8 @@ impl Control {
     /// Where the share is none, or the shares do not open the challenge.
     pub(super) async fn join_with(&self, share: Share) -> Result<(), Error> {
         self.ask_anew().await;
+        // Or a second threshold would be answered beside the first.
+        let _one_at_a_time = self.initialising.lock().await;
         let complete = {
             let mut pending = self.pending.lock().unwrap_or_else(PoisonError::into_inner);
             // By the shares of others, meanwhile.
@@ -190,9 +192,7 @@ impl Control {
         if joined.is_err() {
             // What was asked is still good: shares can be typed again.
             let mut pending = self.pending.lock().unwrap_or_else(PoisonError::into_inner);
-            if !self.belongs_to_cluster() {
-                pending.get_or_insert(asked);
-            }
+            *pending = Some(asked);
         }
         joined?;
         self.open_when_arrived(&shares).await

@@ -1,5 +1,7 @@
 """Which shares admit a node, while the cluster changes under it."""
 
+from concurrent.futures import ThreadPoolExecutor
+
 import harness
 import test_keys
 from cluster import Node
@@ -45,6 +47,14 @@ class Joining(test_keys.Keys):
         later = self.newcomer(cluster, [other]).unseal()
         wait_for("the later one to vote", lambda: later.name in cluster.voters())
         self.assertNotIn(node.name, cluster.voters())
+
+    def test_more_shares_than_are_needed_may_come_at_once(self):
+        cluster = self.cluster().start()
+        node = self.newcomer(cluster, [cluster.active()])
+        with ThreadPoolExecutor(12) as pool:
+            for answer in pool.map(lambda share: node.write("sys/unseal", {"key": share}), cluster.shares * 4):
+                self.expect(answer, 200)
+        self.assertEqual(node.ready().seal_status()["progress"], 0)
 
     def test_whoever_lost_the_new_shares_is_told_to_join_by_token_and_can(self):
         cluster, _ = self.interrupted_rekey()
