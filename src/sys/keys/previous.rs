@@ -23,7 +23,8 @@ pub(super) struct Whereabouts {
 /// New shares in the answer to a request whose client may be gone.
 pub(super) struct Answered {
     pub(super) shares: ShareSet,
-    pub(super) request_id: String,
+    /// None where the answer is wrapped: its client gets a token, which is of no use once all nodes are sealed.
+    pub(super) request_id: Option<String>,
     pub(super) at: Timestamp,
 }
 
@@ -59,7 +60,7 @@ impl Keys {
     pub fn note_delivered(&self, request_id: &str, now: Timestamp) {
         let newest = &mut self.state().newest;
         if let Some(answered) =
-            newest.answered.take_if(|answered| answered.request_id == request_id)
+            newest.answered.take_if(|answered| answered.request_id.as_deref() == Some(request_id))
         {
             newest.delivered = Some((answered.shares, now));
         }

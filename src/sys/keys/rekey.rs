@@ -12,7 +12,7 @@ use super::backup::{self, Backup};
 use super::previous::Answered;
 use crate::crypto::{LockedKey, PgpKey};
 use crate::record::{Leadership, SystemKey};
-use crate::request::Error;
+use crate::request::{Error, Request};
 use crate::rng::Rng;
 use crate::seal::{
     self, Division, Guard, Opened, Quorum, Reseal, RootKey, SealKind, Share, WrappedSealKey,
@@ -63,7 +63,7 @@ pub(super) struct Wanted {
 /// A request, as far as a rekey looks at it.
 pub(super) struct Given<'a> {
     pub(super) target: Target,
-    pub(super) request_id: &'a str,
+    pub(super) request: &'a Request,
     pub(super) nonce: &'a str,
     pub(super) share: Share,
     pub(super) rng: &'a dyn Rng,
@@ -182,7 +182,7 @@ impl Keys {
         storage: &mut Scope<'_>,
         given: Given<'_>,
     ) -> Result<Gave, Error> {
-        let Given { target, request_id, nonce, share, rng, wrapped } = given;
+        let Given { target, request, nonce, share, rng, wrapped } = given;
         let sealing = self.sealing(storage)?;
         let generation = generation(&sealing, target)?;
         let guard = sealing.guard()?;
@@ -237,8 +237,8 @@ impl Keys {
         let to = Next { key: &key, division: rekey.division, seals: Vec::new(), previous };
         change(storage, rng, &sealing, target, to)?;
         drop(state);
-        let (shares, request_id) =
-            (self.sealing(storage)?.guard()?.newest(), request_id.to_owned());
+        let shares = self.sealing(storage)?.guard()?.newest();
+        let request_id = request.wrap_ttl.is_none().then(|| request.id.clone());
         self.afterwards(storage, move |state, stands| {
             if let Some(at) = stands {
                 state.newest.answered = Some(Answered { shares, request_id, at });

@@ -114,9 +114,8 @@ async fn update(call: &mut Call<'_, Node>, input: Update) -> Result<Reply, Error
     let mut wrapped = None;
     loop {
         let share = share(input.key.as_ref())?;
-        let (request_id, nonce) = (&call.request.id, &input.nonce);
-        let given =
-            Given { target, request_id, nonce, share, rng: call.rng, wrapped: wrapped.take() };
+        let (request, nonce) = (call.request, &input.nonce);
+        let given = Given { target, request, nonce, share, rng: call.rng, wrapped: wrapped.take() };
         match keys.give_rekey(&mut call.storage, given)? {
             Gave::Answer(answer) => return reply(call, answer),
             // Key services are asked for nobody who has not shown enough keys.
@@ -143,7 +142,7 @@ async fn verify(call: &mut Call<'_, Node>, input: Update) -> Result<Reply, Error
     let share = share(input.key.as_ref())?;
     let given = Given {
         target: target(call),
-        request_id: &call.request.id,
+        request: call.request,
         nonce: &input.nonce,
         share,
         rng: call.rng,

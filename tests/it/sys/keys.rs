@@ -89,15 +89,18 @@ fn tend<T>(
 }
 
 /// A share for a rekey, in a request of this id.
-fn give_as(server: &Server, id: &str, share: &str, nonce: &Value) -> Map<String, Value> {
-    let request = Request {
+fn update(id: &str, share: &str, nonce: &Value) -> Request {
+    Request {
         id: id.into(),
         operation: Operation::Update,
         path: "sys/rekey/update".into(),
         params: json!({ "key": share, "nonce": nonce }).as_object().cloned().unwrap(),
         ..Request::default()
-    };
-    data(server.block_on(server.pipeline.handle(&request)).unwrap())
+    }
+}
+
+fn give_as(server: &Server, id: &str, share: &str, nonce: &Value) -> Map<String, Value> {
+    data(server.block_on(server.pipeline.handle(&update(id, share, nonce))).unwrap())
 }
 
 fn after(seconds: u64) -> Timestamp {
@@ -485,6 +488,19 @@ fn the_old_shares_end_three_seconds_after_the_new_ones_were_answered() {
     server.keys.note_delivered("last", after(60));
     assert!(!ends(&server, after(62)));
     assert!(ends(&server, after(63)));
+}
+
+#[test]
+fn new_shares_in_a_wrapped_answer_end_no_old_ones() {
+    for wrap_ttl in [None, Some(std::time::Duration::from_secs(300))] {
+        let (server, old) = initialised(1, 1);
+        let nonce = put(&server, "sys/rekey/init", &one())["nonce"].clone();
+        let request = Request { wrap_ttl, ..update("last", &old[0], &nonce) };
+        server.block_on(server.pipeline.handle(&request)).unwrap();
+        server.keys.note_delivered("last", START);
+        assert_eq!(ends(&server, after(60)), wrap_ttl.is_none());
+        assert_eq!(server.keys.give_up_delivery(after(60)), wrap_ttl.is_some());
+    }
 }
 
 /// As after a restore.
