@@ -10,18 +10,14 @@ use std::time::Duration;
 use tokio::time::{sleep, timeout};
 
 use super::consensus::Role;
-use super::service::Service;
+use super::service::{Service, is_at};
 use crate::cluster::{Forwarded, Outcome, Wanted};
 use crate::request::Request;
 use crate::sys::{NodeControl as _, RECEIPT_TIME};
 
 /// Whether the answer may have new shares in it.
 pub(super) fn needs_receipt(path: &str) -> bool {
-    // With whatever names the root namespace before it.
-    let Some(path) = path.strip_suffix('/').unwrap_or(path).strip_suffix("/update") else {
-        return false;
-    };
-    REKEYS.iter().any(|rekey| path.ends_with(rekey))
+    REKEY_UPDATES.iter().any(|route| is_at(path, route))
 }
 
 impl Service {
@@ -64,7 +60,11 @@ impl Service {
     }
 }
 
-const REKEYS: [&str; 4] =
-    ["sys/rekey", "sys/rekey-recovery-key", "sys/rotate/root", "sys/rotate/recovery"];
+const REKEY_UPDATES: [&str; 4] = [
+    "sys/rekey/update",
+    "sys/rekey-recovery-key/update",
+    "sys/rotate/root/update",
+    "sys/rotate/recovery/update",
+];
 
 const PAUSE: Duration = Duration::from_millis(250);
