@@ -228,7 +228,7 @@ impl Service {
         request: request::Request,
         upload: Option<Upload>,
         rule: BodyRule,
-        held: (OwnedSemaphorePermit, Share),
+        (permit, share): (OwnedSemaphorePermit, Share),
     ) -> (Encoded, Option<Download>) {
         let asked = Asked {
             request_id: request.id.clone(),
@@ -247,20 +247,21 @@ impl Service {
             } else {
                 service.handler.handle(request, upload).await
             };
-            drop((held, service));
-            answer
+            drop((share, service));
+            (answer, Some(permit))
         });
         let ended =
             if rule == BodyRule::Streamed { task.await } else { self.wait_for(task, &asked).await };
         self.stages.next().await;
-        let answer = ended.unwrap_or_else(|error| Answer::from(Err(Error::internal(error))));
+        let (answer, permit) =
+            ended.unwrap_or_else(|error| (Err(Error::internal(error)).into(), None));
         if let Some(location) = &answer.redirect {
             let mut encoded = encode::redirect(location);
             encode::add_headers(&mut encoded.headers, answer.headers.iter());
             return (encoded, None);
         }
-        if answer.outcome.is_ok() {
-            self.send_receipt(&asked);
+        if let Some(permit) = permit.filter(|_| answer.outcome.is_ok()) {
+            self.send_receipt(&asked, permit);
         }
         let download = answer.download.filter(|_| answer.outcome.is_ok());
         let mut encoded = encode::outcome(answer.outcome, &asked);
@@ -276,7 +277,8 @@ impl Service {
         (encoded, download)
     }
 
-    fn send_receipt(self: &Arc<Self>, asked: &Asked) {
+    /// The request is at work until then, which bounds how many there are.
+    fn send_receipt(self: &Arc<Self>, asked: &Asked, permit: OwnedSemaphorePermit) {
         let Some(receipt) = self.handler.receipt(&asked.path, &asked.request_id) else { return };
         let service = Arc::clone(self);
         #[expect(
@@ -285,16 +287,16 @@ impl Service {
         )]
         tokio::spawn(async move {
             receipt.await;
-            drop(service);
+            drop((permit, service));
         });
     }
 
     /// Where the client is to wait no longer, the outcome is unknown: the handler runs on, and only its client is told.
     async fn wait_for(
         &self,
-        mut task: JoinHandle<Answer>,
+        mut task: JoinHandle<Handled>,
         asked: &Asked,
-    ) -> Result<Answer, JoinError> {
+    ) -> Result<Handled, JoinError> {
         let (arrived, mut waited) = (Instant::now(), Duration::ZERO);
         let deadline = self.settings.request_deadline.unwrap_or(Duration::MAX);
         // The path is not logged: names are as secret as what they name.
@@ -312,7 +314,7 @@ impl Service {
                 break Error::LeadershipLost;
             }
         };
-        Ok(Err(error).into())
+        Ok((Err(error).into(), None))
     }
 
     fn response(
@@ -345,6 +347,9 @@ impl Service {
         response
     }
 }
+
+/// With the request's place among those at work, unless its handler has that still.
+type Handled = (Answer, Option<OwnedSemaphorePermit>);
 
 /// What an answer's form depends on beside the request itself.
 #[derive(Clone, Copy)]

@@ -33,6 +33,10 @@ impl Handler for Echo {
         self.is_sealed.load(Ordering::SeqCst)
     }
 
+    fn receipt(&self, path: &str, _request_id: &str) -> Option<BoxFuture<'static, ()>> {
+        (path == "endless-receipt").then(|| Box::pin(std::future::pending()) as _)
+    }
+
     fn body_rule(&self, path: &str) -> BodyRule {
         if path == "upload" { BodyRule::Streamed } else { BodyRule::Parameters }
     }

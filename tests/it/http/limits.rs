@@ -216,6 +216,13 @@ async fn requests_beyond_the_limit_are_refused_clearly() {
 }
 
 #[tokio::test]
+async fn a_request_counts_until_its_receipt_is_sent() {
+    let server = Server::start(|settings| settings.requests_max = 1).await;
+    assert_eq!(server.get("/v1/endless-receipt").await.status, 200);
+    assert_eq!(server.get("/v1/a").await.status, 503);
+}
+
+#[tokio::test]
 async fn a_request_beyond_its_deadline_is_answered_and_runs_on() {
     let mut server =
         Server::start(|settings| settings.request_deadline = Some(Duration::from_millis(20))).await;
