@@ -6,8 +6,7 @@
 
 use bytes::Bytes;
 
-use super::records::{KeyringRecord, UnsealError, open_root_key};
-use super::share::Share;
+use super::records::UnsealError;
 use crate::barrier::Keyring;
 use crate::crypto::{AeadError, LockedKey, aead_open, aead_seal};
 use crate::rng::Rng;
@@ -30,25 +29,12 @@ pub fn recall_challenge(keyring: &Keyring, context: &[u8], sealed: &[u8]) -> Opt
     open(keyring.root_key(), context, sealed)
 }
 
-/// The key in a challenge, for whoever has shares. Of `record` it needs
-/// [`KeyringRecord::for_joiner`].
-///
-/// # Errors
-/// Where the shares are wrong, or the challenge is not of this cluster and context.
-pub fn open_challenge(
-    record: &KeyringRecord,
-    shares: &[Share],
-    context: &[u8],
-    sealed: &[u8],
-) -> Result<LockedKey, UnsealError> {
-    open_challenge_with(&open_root_key(record, shares)?, context, sealed)
-}
-
-/// As [`open_challenge`], where a seal has opened the root key by itself.
+/// The key in a challenge, for whoever has opened the root key of
+/// [`KeyringRecord::for_joiner`](super::KeyringRecord::for_joiner), by shares or by a seal.
 ///
 /// # Errors
 /// Where the challenge is not of this cluster and context.
-pub fn open_challenge_with(
+pub fn open_challenge(
     root_key: &LockedKey,
     context: &[u8],
     sealed: &[u8],

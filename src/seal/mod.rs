@@ -15,13 +15,13 @@ mod records;
 mod shamir;
 mod share;
 
-pub use challenge::{challenge, open_challenge, open_challenge_with, recall_challenge};
+pub use challenge::{challenge, open_challenge, recall_challenge};
 pub use configuration::{ConfigurationError, Division, Recovery, SealConfiguration, SealKind};
-pub use progress::{Added, ShareCollector, Unseal};
+pub use progress::Unseal;
 pub use quorum::{Guard, Opened, Quorum, ShareSet, key_check};
 pub use records::{
     Initialised, KeyringRecord, RecordError, Reseal, RootKey, UnsealError, WrappedSealKey,
-    initialise, initialise_opening_itself, open_root_key, reseal, rotate, split, try_open,
+    initialise, initialise_opening_itself, reseal, rotate, split, try_open,
 };
 pub use shamir::CombineError;
 pub use share::{Share, ShareError};

@@ -3,7 +3,7 @@
 use super::configuration::SealConfiguration;
 use super::quorum::{Guard, Quorum};
 use super::records::{KeyringRecord, UnsealError};
-use super::share::{Share, ShareError};
+use super::share::Share;
 use crate::barrier::Keyring;
 use crate::rng::Rng;
 
@@ -50,71 +50,6 @@ impl Unseal {
     pub fn nonce(&self) -> &str {
         self.quorum.nonce()
     }
-}
-
-/// Collects a threshold of different shares, for whatever they authorise.
-#[derive(Default)]
-pub struct ShareCollector {
-    nonce: String,
-    shares: Vec<Share>,
-    /// Of the configuration that the shares so far belong to.
-    generation: u64,
-}
-
-impl ShareCollector {
-    /// Takes one more share. Shares of before a rekey are forgotten.
-    ///
-    /// # Errors
-    /// Where it cannot be a share; the others are kept.
-    pub fn add(
-        &mut self,
-        rng: &dyn Rng,
-        configuration: &SealConfiguration,
-        share: Share,
-    ) -> Result<Added, ShareError> {
-        share.check(configuration.threshold())?;
-        if self.generation != configuration.generation() {
-            self.reset();
-            self.generation = configuration.generation();
-        }
-        if self.shares.iter().any(|known| known.is_same(&share)) {
-            return Ok(Added::Duplicate);
-        }
-        if self.shares.is_empty() {
-            self.nonce = rng.uuid();
-        }
-        self.shares.push(share);
-        if self.shares.len() < usize::from(configuration.threshold()) {
-            return Ok(Added::Progress);
-        }
-        let shares = std::mem::take(&mut self.shares);
-        self.reset();
-        Ok(Added::Complete(shares))
-    }
-
-    pub fn reset(&mut self) {
-        self.nonce.clear();
-        self.shares.clear();
-    }
-
-    pub fn progress(&self) -> usize {
-        self.shares.len()
-    }
-
-    /// A UUID, made with the first share; empty while there is none.
-    pub fn nonce(&self) -> &str {
-        &self.nonce
-    }
-}
-
-/// What a share came to.
-pub enum Added {
-    /// More are needed.
-    Progress,
-    /// It was there already.
-    Duplicate,
-    /// A threshold of them; the collector is empty again.
-    Complete(Vec<Share>),
 }
 
 #[cfg(test)]

@@ -182,6 +182,11 @@ impl Quorum {
         self.shares.iter().any(|known| known.is_same(share))
     }
 
+    /// As [`Quorum::reset`], for whoever needs the shares once more.
+    pub fn take_shares(&mut self) -> Vec<Share> {
+        std::mem::take(self).shares
+    }
+
     pub fn reset(&mut self) {
         self.nonce.clear();
         self.shares.clear();

@@ -330,7 +330,10 @@ pub fn try_open(record: &KeyringRecord, shares: &[Share]) -> Result<Keyring, Uns
 ///
 /// # Errors
 /// See [`UnsealError`].
-pub fn open_root_key(record: &KeyringRecord, shares: &[Share]) -> Result<LockedKey, UnsealError> {
+pub(super) fn open_root_key(
+    record: &KeyringRecord,
+    shares: &[Share],
+) -> Result<LockedKey, UnsealError> {
     let seal_key = shamir::combine(shares)?;
     let opened = aead_open(&seal_key, &root_key_context(record.generation), &record.root_key)
         .map_err(|_| UnsealError::WrongShares)?;

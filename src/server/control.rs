@@ -270,9 +270,9 @@ impl Control {
     pub(super) fn shares_so_far(&self) -> (usize, String, Option<SealConfiguration>) {
         let pending = self.pending.lock().unwrap_or_else(PoisonError::into_inner);
         if let Some(pending) = pending.as_ref() {
-            let collector = &pending.collector;
-            let nonce = collector.nonce().to_owned();
-            return (collector.progress(), nonce, Some(pending.configuration));
+            let quorum = &pending.quorum;
+            let nonce = quorum.nonce().to_owned();
+            return (quorum.progress(), nonce, Some(pending.configuration));
         }
         drop(pending);
         let shares = self.shares.lock().unwrap_or_else(PoisonError::into_inner);
@@ -284,7 +284,7 @@ impl Control {
     fn forget_shares(&self) {
         let mut pending = self.pending.lock().unwrap_or_else(PoisonError::into_inner);
         if let Some(pending) = pending.as_mut() {
-            pending.collector.reset();
+            pending.quorum.reset();
         }
         drop(pending);
         self.shares.lock().unwrap_or_else(PoisonError::into_inner).reset();

@@ -19,7 +19,7 @@ use crate::client::{Address, Client, Config, Request, Tls};
 use crate::crypto::{LockedKey, equal};
 use crate::request::Error;
 use crate::seal::{
-    self, Added, KeyringRecord, SealConfiguration, Share, ShareCollector, ShareSet, UnsealError,
+    self, Guard, KeyringRecord, Quorum, SealConfiguration, Share, ShareSet, UnsealError,
 };
 use crate::secret::Secret;
 use crate::sys::{Admitted, Answer, Challenge, Join, NodeControl as _};
@@ -38,7 +38,7 @@ pub(super) struct Pending {
     challenge: Challenge,
     pub(super) configuration: SealConfiguration,
     record: KeyringRecord,
-    pub(super) collector: ShareCollector,
+    pub(super) quorum: Quorum,
 }
 
 impl From<Join> for JoinTarget {
@@ -134,10 +134,10 @@ impl Control {
             .map_err(Error::internal)?;
         let record =
             KeyringRecord::decode(&decoded(&challenge.root_key)?).map_err(Error::internal)?;
-        let collector = ShareCollector::default();
+        let quorum = Quorum::default();
         if configuration.kind().opens_itself() {
             let root_key = self.root_key_by_seals(&record).await?;
-            let asked = Pending { target, challenge, configuration, record, collector };
+            let asked = Pending { target, challenge, configuration, record, quorum };
             return self.answer_challenge(&asked, &root_key).await;
         }
         let mut pending = self.pending.lock().unwrap_or_else(PoisonError::into_inner);
@@ -145,11 +145,11 @@ impl Control {
             return Ok(());
         }
         // Shares typed so far stay good while they are for the same key.
-        let collector = match pending.take() {
-            Some(before) if before.configuration == configuration => before.collector,
-            _ => collector,
+        let quorum = match pending.take() {
+            Some(before) if before.configuration == configuration => before.quorum,
+            _ => quorum,
         };
-        *pending = Some(Pending { target, challenge, configuration, record, collector });
+        *pending = Some(Pending { target, challenge, configuration, record, quorum });
         Ok(())
     }
 
@@ -175,20 +175,16 @@ impl Control {
                      then this one"
                 }));
             };
-            let (rng, configuration) = (self.rng(), asked.configuration);
-            let added = asked.collector.add(rng, &configuration, share);
-            match added.map_err(|error| not_admitting(error.into()))? {
-                Added::Progress | Added::Duplicate => return Ok(()),
-                Added::Complete(shares) => pending.take().map(|asked| (asked, shares)),
-            }
+            let guard = Guard::of_root_key(&asked.configuration, &asked.record);
+            let opened = asked.quorum.offer(self.rng(), &guard, share).map_err(not_admitting)?;
+            let Some(root_key) = opened.and_then(|opened| opened.root_key) else { return Ok(()) };
+            pending.take().map(|asked| (asked, root_key))
         };
-        let Some((asked, shares)) = complete else {
+        let Some((mut asked, root_key)) = complete else {
             return Ok(());
         };
-        let joined = match seal::open_root_key(&asked.record, &shares) {
-            Ok(root_key) => self.answer_challenge(&asked, &root_key).await,
-            Err(error) => Err(not_admitting(error)),
-        };
+        let shares = asked.quorum.take_shares();
+        let joined = self.answer_challenge(&asked, &root_key).await;
         if joined.is_err() {
             // What was asked is still good: shares can be typed again.
             let mut pending = self.pending.lock().unwrap_or_else(PoisonError::into_inner);
@@ -231,7 +227,7 @@ impl Control {
         let id = node.raft().id();
         let context = context(&challenge.cluster_id, id, challenge.expires);
         let sealed = decoded(&challenge.challenge)?;
-        let key = seal::open_challenge_with(root_key, &context, &sealed)
+        let key = seal::open_challenge(root_key, &context, &sealed)
             .map_err(|error| Error::BadRequest(error.to_string()))?;
         let identity = node.cluster().identity();
         let request = identity.request().map_err(Error::internal)?;

@@ -1,7 +1,10 @@
 use super::*;
 use crate::clock::Timestamp;
 use crate::rng::SystemRng;
-use crate::seal::{Initialised, Reseal, RootKey, SealConfiguration, initialise, reseal};
+use crate::seal::records::open_root_key;
+use crate::seal::{
+    Initialised, KeyringRecord, Reseal, RootKey, SealConfiguration, Share, initialise, reseal,
+};
 
 #[test]
 fn shares_open_a_challenge_and_give_the_key_that_its_maker_recalls() {
@@ -9,7 +12,9 @@ fn shares_open_a_challenge_and_give_the_key_that_its_maker_recalls() {
     let sealed = challenge(&SystemRng, &made.keyring, b"node 7").unwrap();
     let recalled = recall_challenge(&made.keyring, b"node 7", &sealed).unwrap();
     let joiner = record_of(&made).for_joiner();
-    let opened = open_challenge(&joiner, &made.shares[1..], b"node 7", &sealed).unwrap();
+    let opened =
+        open_challenge(&open_root_key(&joiner, &made.shares[1..]).unwrap(), b"node 7", &sealed)
+            .unwrap();
     assert_eq!(opened.expose(), recalled.expose());
     let another = challenge(&SystemRng, &made.keyring, b"node 7").unwrap();
     let another = recall_challenge(&made.keyring, b"node 7", &another).unwrap();
@@ -24,8 +29,9 @@ fn a_challenge_opens_for_its_context_and_cluster_alone() {
     assert!(recall_challenge(&made.keyring, b"node 8", &sealed).is_none());
     assert!(recall_challenge(&other.keyring, b"node 7", &sealed).is_none());
     assert!(recall_challenge(&made.keyring, b"node 7", &sealed[1..]).is_none());
-    let error =
-        |shares: &[Share], context: &[u8]| open_challenge(&record, shares, context, &sealed).err();
+    let error = |shares: &[Share], context: &[u8]| {
+        open_root_key(&record, shares).and_then(|key| open_challenge(&key, context, &sealed)).err()
+    };
     assert_eq!(error(&made.shares[..2], b"node 7"), None);
     assert_eq!(error(&made.shares[..2], b"node 8"), Some(UnsealError::Challenge));
     assert_eq!(error(&other.shares[..2], b"node 7"), Some(UnsealError::WrongShares));

@@ -1,7 +1,7 @@
 use super::*;
 use crate::clock::Timestamp;
 use crate::rng::SystemRng;
-use crate::seal::{Initialised, initialise};
+use crate::seal::{Initialised, ShareError, initialise};
 
 struct Sealed {
     configuration: SealConfiguration,
