@@ -7,7 +7,7 @@ use super::template::{Overlap, Template};
 use super::ttl::TtlLimits;
 use crate::log::BoxFuture;
 use crate::mount::MountEntry;
-use crate::request::{Answers, Caller, Error, Operation, Params, Reply, Request};
+use crate::request::{Answers, Caller, Error, Operation, Params, Reply, Request, Spelling};
 use crate::rng::Rng;
 use crate::txn::Txn;
 
@@ -75,6 +75,7 @@ impl<S: Send + Sync + 'static> Engine<S> {
 pub struct Found {
     pub access: Access,
     pub needs: Needs,
+    pub spelling: Spelling,
     pub acts_outside: bool,
     acts_on: Option<Operation>,
     /// See [`Route::compute`].
@@ -178,6 +179,7 @@ impl<S: Send + Sync + 'static> Mount for Open<S> {
         found.map(|(_, route)| Found {
             access: route.access,
             needs: route.needs,
+            spelling: route.spelling,
             acts_outside: route.acts_outside,
             acts_on: route.acts_on,
             computes: route.computes,

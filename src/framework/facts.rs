@@ -4,7 +4,7 @@
 use serde_json::Value;
 
 use super::route::{Access, Needs, Route};
-use crate::request::Operation;
+use crate::request::{Operation, Spelling};
 
 /// One line of a table, without its handlers.
 #[derive(Clone, Debug)]
@@ -14,6 +14,7 @@ pub struct RouteFacts {
     pub help: &'static str,
     pub access: Access,
     pub needs: Needs,
+    pub spelling: Spelling,
     pub tells_create: bool,
     pub login: bool,
     /// Of a login: it is by a role, which quotas may be for.
@@ -34,6 +35,7 @@ impl RouteFacts {
             help: route.help,
             access: route.access,
             needs: route.needs,
+            spelling: route.spelling,
             tells_create: route.exists.is_some(),
             login: route.login,
             by_role: route.role.is_some(),

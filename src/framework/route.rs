@@ -2,7 +2,7 @@ use schemars::Schema;
 
 use super::handler::{ErasedHandler, Handler, Input, Typed};
 use super::lease::Intent;
-use crate::request::{Operation, Params, Reply};
+use crate::request::{Operation, Params, Reply, Spelling};
 
 /// Who may call a route, before any policy is asked.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
@@ -44,6 +44,7 @@ pub struct Route<S = ()> {
     pub(super) help: &'static str,
     pub(super) access: Access,
     pub(super) needs: Needs,
+    pub(super) spelling: Spelling,
     pub(super) acts_outside: bool,
     /// The one operation that does, where others do not.
     pub(super) acts_on: Option<Operation>,
@@ -63,6 +64,7 @@ impl<S: Send + Sync + 'static> Route<S> {
             help,
             access: Access::Policy,
             needs: Needs::Active,
+            spelling: Spelling { ignores_slash: !template.ends_with("...}"), ignores_case: false },
             acts_outside: false,
             acts_on: None,
             computes: false,
@@ -78,6 +80,13 @@ impl<S: Send + Sync + 'static> Route<S> {
     #[must_use]
     pub fn sudo(mut self) -> Self {
         self.access = Access::Sudo;
+        self
+    }
+
+    /// Its handlers take `Bob` for `bob`, and so must policies.
+    #[must_use]
+    pub fn ignoring_case(mut self) -> Self {
+        self.spelling.ignores_case = true;
         self
     }
 

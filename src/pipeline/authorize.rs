@@ -50,8 +50,8 @@ impl Pipeline {
             return Ok(Verdict { refusal: Some(refusal), spent: Spent::NotLast });
         }
         // What no route claims needs what most routes need.
-        let access =
-            target.and_then(|target| target.found).map_or(Access::Policy, |found| found.access);
+        let found = target.and_then(|target| target.found);
+        let access = found.map_or(Access::Policy, |found| found.access);
         let fetched = FETCH.time();
         let verdict = self.identify(txn, request, known, access)?;
         if verdict.refusal.is_some() {
@@ -74,14 +74,11 @@ impl Pipeline {
         let from_above =
             caller.namespace != request.namespace && TO_ITSELF.contains(&request.path.as_str());
         let own = from_above.then(|| format!("{}{}", caller.namespace, request.path));
+        let spelling = found.map(|found| found.spelling).unwrap_or_default();
+        let (operation, params, wrap_ttl) = (known.operation, &request.params, request.wrap_ttl);
         let check = |access| {
-            let check =
-                |path| acl.check(known.operation, path, &request.params, request.wrap_ttl, access);
-            // Routes take `a/` for `a`: what a rule for `a` forbids, the slash must not allow.
-            let bare = path.strip_suffix('/');
-            let bare = bare.filter(|_| !known.operation.lists()).map(check);
-            let forbids = |verdict: &policy::Verdict<'_>| {
-                !matches!(verdict.refusal, None | Some(policy::Refusal::NoRule))
+            let check = |path| {
+                acl.judge(&policy::Question { operation, path, spelling, params, wrap_ttl, access })
             };
             let mut verdict = check(path);
             if let Some(own) = &own
@@ -89,7 +86,7 @@ impl Pipeline {
             {
                 verdict = check(own.strip_prefix(base.as_str()).unwrap_or_default());
             }
-            bare.filter(|bare| verdict.is_allowed() && forbids(bare)).unwrap_or(verdict)
+            verdict
         };
         let with_sudo = check(policy::Access::Sudo);
         caller.has_sudo = with_sudo.is_allowed();

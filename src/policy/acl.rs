@@ -2,11 +2,14 @@
 
 mod index;
 mod parameters;
+mod spelling;
 #[cfg(test)]
 mod tests;
 
+pub use spelling::Question;
+
 use std::collections::BTreeSet;
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 use serde_json::{Map, Value, json};
@@ -27,6 +30,8 @@ pub struct Acl {
     root: bool,
     rules: Index<Rule>,
     valid_until: Option<Timestamp>,
+    /// Made when a route first needs it; `None` where no pattern has a capital.
+    lower_case: OnceLock<Option<Box<Self>>>,
 }
 
 /// Whether the path asks for `sudo` on top.
@@ -101,7 +106,7 @@ impl Verdict<'_> {
 }
 
 /// All stanzas with one pattern, merged.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 struct Rule {
     /// As written, with templates resolved.
     pattern: String,
@@ -113,9 +118,9 @@ struct Rule {
 impl Rule {
     /// `deny` in any policy leaves nothing else. What one policy leaves open, another may limit:
     /// no `allowed_parameters` is not "any parameter" once a second policy has some. As in Vault.
-    fn merge(&mut self, policy: &Arc<str>, other: &Permissions) {
-        self.sources.push((Arc::clone(policy), other.capabilities));
-        let own = &mut self.permissions;
+    fn merge(&mut self, other: Self) {
+        self.sources.extend(other.sources);
+        let (own, other) = (&mut self.permissions, other.permissions);
         if own.capabilities.denies() {
             return;
         }
@@ -229,16 +234,18 @@ impl Acl {
     }
 
     fn add(&mut self, policy: &Arc<str>, pattern: Pattern, permissions: &Permissions) {
+        let rule = Rule {
+            pattern: pattern.written(),
+            permissions: permissions.clone(),
+            sources: vec![(Arc::clone(policy), permissions.capabilities)],
+        };
+        self.insert(pattern, rule);
+    }
+
+    fn insert(&mut self, pattern: Pattern, rule: Rule) {
         match self.rules.get_mut(&pattern) {
-            Some(rule) => rule.merge(policy, permissions),
-            None => {
-                let rule = Rule {
-                    pattern: pattern.written(),
-                    permissions: permissions.clone(),
-                    sources: vec![(Arc::clone(policy), permissions.capabilities)],
-                };
-                self.rules.insert(pattern, rule);
-            }
+            Some(known) => known.merge(rule),
+            None => self.rules.insert(pattern, rule),
         }
     }
 

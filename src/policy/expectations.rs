@@ -23,13 +23,13 @@ use std::time::Duration;
 
 use serde_json::{Map, Value};
 
-use super::acl::Access;
-use super::explain::{Explanation, Question, explain};
+use super::acl::{Access, Question};
+use super::explain::{Explanation, explain};
 use super::parse::Policy;
 use crate::clock::Timestamp;
 use crate::duration::SignedDuration;
 use crate::hcl::{self, Body, Item, Node};
-use crate::request::{Identity, Operation, Params};
+use crate::request::{Identity, Operation, Params, Spelling};
 
 /// A table, read.
 #[derive(Debug, Default)]
@@ -179,6 +179,8 @@ impl Test {
         let question = Question {
             operation,
             path: &path,
+            // Without a server nobody knows what is mounted.
+            spelling: Spelling::default(),
             params: &self.params,
             wrap_ttl: self.wrap_ttl,
             access: if self.sudo { Access::Sudo } else { Access::Ordinary },

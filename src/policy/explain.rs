@@ -4,26 +4,14 @@
 #[cfg(test)]
 mod tests;
 
-use std::time::Duration;
-
-use super::acl::{Access, Acl, Refusal};
+use super::acl::{Acl, Question, Refusal};
 use super::builtin::ROOT;
 use super::capability::Capability;
 use super::parse::{PathRules, Policy};
 use super::pattern::Pattern;
 use super::template;
 use crate::clock::Timestamp;
-use crate::request::{Identity, Operation, Params};
-
-/// A request, as far as policies look at it.
-pub struct Question<'q> {
-    pub operation: Operation,
-    /// Begins with the namespace, if any; that of a list ends in a slash.
-    pub path: &'q str,
-    pub params: &'q Params,
-    pub wrap_ttl: Option<Duration>,
-    pub access: Access,
-}
+use crate::request::Identity;
 
 /// The answer.
 #[derive(Debug, PartialEq)]
@@ -74,13 +62,7 @@ pub fn explain(
         };
     }
     let acl = Acl::compile(policies, identity, now);
-    let verdict = acl.check(
-        question.operation,
-        question.path,
-        question.params,
-        question.wrap_ttl,
-        question.access,
-    );
+    let verdict = acl.judge(question);
     let pattern = verdict.pattern.map(str::to_owned);
     let listing = matches!(needed, Some(Capability::List | Capability::Scan));
     let bare = question.path.strip_suffix('/').filter(|_| listing);

@@ -14,14 +14,14 @@ mod parse;
 mod pattern;
 mod template;
 
-pub use acl::{Access, Acl, Refusal, Verdict};
+pub use acl::{Access, Acl, Question, Refusal, Verdict};
 pub use builtin::{
     CONTROL_GROUP, DEFAULT, NAME_BYTES_MAX, RESPONSE_WRAPPING, ROOT, TEXTS, is_hidden,
     is_permanent, is_reserved, normalize_name, sanitize_names,
 };
 pub use capability::{Capabilities, Capability};
 pub use expectations::{Checked, Expectations, ExpectationsError};
-pub use explain::{Explanation, Question, Source, explain};
+pub use explain::{Explanation, Source, explain};
 pub use parse::{
     PATH_BYTES_MAX, PATHS_MAX, Parameters, PathRules, Permissions, Policy, PolicyError,
     TEXT_BYTES_MAX, format,

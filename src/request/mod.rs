@@ -33,6 +33,15 @@ pub type Params = Map<String, Value>;
 /// Of a body that is binary, such as a request by OCSP: it is this parameter, in base64.
 pub const BINARY_BODY: &str = "body";
 
+/// Which other ways to write a path its route takes for the same. Policies must hold for all of them.
+#[derive(Clone, Copy, Debug, Default)]
+pub struct Spelling {
+    /// `a/` is `a`. Otherwise that is for the handler to say.
+    pub ignores_slash: bool,
+    /// `A` is `a`, in what the route captures.
+    pub ignores_case: bool,
+}
+
 /// What a request asks for. HTTP's verbs become these; so do internal requests.
 #[derive(Clone, Copy, Debug, Eq, Ord, PartialEq, PartialOrd)]
 pub enum Operation {

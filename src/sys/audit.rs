@@ -29,7 +29,7 @@ pub(super) fn routes() -> Vec<Route<Node>> {
         Route::new("config/auditing/request-headers", "The request headers that are audited.")
             .sudo()
             .read(list_headers),
-        Route::new("config/auditing/request-headers/{header}", "Audit a request header, or not.")
+        Route::new("config/auditing/request-headers/{header}", "Audit a request header, or not.").ignoring_case()
             .sudo()
             .read(read_header)
             .write(write_header)

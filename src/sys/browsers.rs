@@ -21,6 +21,7 @@ pub(super) fn routes() -> Vec<Route<Node>> {
             .sudo()
             .list(list_headers),
         Route::new("config/ui/headers/{header}", "One header of the user interface's pages.")
+            .ignoring_case()
             .sudo()
             .read(read_header)
             .write(write_header)
@@ -156,7 +157,7 @@ async fn read_header(call: &mut Call<'_, Node>, input: OfHeader) -> Result<Reply
 }
 
 async fn write_header(call: &mut Call<'_, Node>, input: SetHeader) -> Result<Reply, Error> {
-    let name = input.header.trim();
+    let name = input.header.as_str();
     let lower = name.to_lowercase();
     if name.is_empty() || input.values.is_empty() {
         return Err(Error::bad_request("header and values must be specified"));

@@ -16,7 +16,7 @@ use crate::policy::{
     self, Capability, Explanation, Policy, Question, ROOT, Refusal, Source, TemplateLimits,
 };
 use crate::policy_store::PolicyStore;
-use crate::request::{Error, Operation, Reply};
+use crate::request::{Error, Operation, Reply, Spelling};
 use crate::secret::Secret;
 use crate::txn::Scope;
 
@@ -102,7 +102,14 @@ async fn explain(call: &mut Call<'_, Node>, input: Explain) -> Result<Reply, Err
         _ => policy::Access::Ordinary,
     };
     let wrap_ttl = input.wrap_ttl.map(|ttl| std::time::Duration::from_secs(ttl.unsigned()));
-    let question = Question { operation, path: seen, params: &input.parameters, wrap_ttl, access };
+    let question = Question {
+        operation,
+        path: seen,
+        spelling: place.spelling,
+        params: &input.parameters,
+        wrap_ttl,
+        access,
+    };
     let told = policy::explain(&found, identity.as_deref(), call.now, &question);
     let mut data = answer(&told, &place, operation);
     // Only where no token is looked at it does not matter whose it is.
@@ -212,19 +219,21 @@ struct Place {
     mount: Option<MountEntry>,
     /// `None` where no route answers.
     access: Option<Access>,
+    spelling: Spelling,
 }
 
 fn place(call: &mut Call<'_, Node>, path: &str) -> Result<Place, Error> {
     let Some(entry) = containing(&mut call.storage, path)? else {
-        return Ok(Place { mount: None, access: None });
+        return Ok(Place { mount: None, access: None, spelling: Spelling::default() });
     };
     let below = path.strip_prefix(&entry.api_path()).unwrap_or_default();
     let facts = openapi::routes_of(&entry)?.into_iter();
-    let access = facts
+    let (access, spelling) = facts
         .into_iter()
         .find(|route| crate::framework::Template::parse(route.template).captures(below).is_some())
-        .map(|route| route.access);
-    Ok(Place { mount: Some(entry), access })
+        .map(|route| (route.access, route.spelling))
+        .unzip();
+    Ok(Place { mount: Some(entry), access, spelling: spelling.unwrap_or_default() })
 }
 
 fn answer(told: &Explanation, place: &Place, operation: Operation) -> Map<String, Value> {

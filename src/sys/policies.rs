@@ -15,12 +15,14 @@ pub(super) fn routes() -> Vec<Route<Node>> {
     vec![
         Route::new("policies/acl", "The names of the policies.").list(list),
         Route::new("policies/acl/{name...}", "Read, write or delete a policy.")
+            .ignoring_case()
             .list(list_below)
             .read(read)
             .write(write)
             .delete(delete),
         Route::new("policy", "The names of the policies.").read(list_legacy).list(list_legacy),
         Route::new("policy/{name...}", "Read, write or delete a policy.")
+            .ignoring_case()
             .read(read_legacy)
             .write(write)
             .delete(delete),
@@ -83,8 +85,17 @@ async fn read_legacy(call: &mut Call<'_, Node>, input: PolicyName) -> Result<Rep
     Reply::of(&json!({ "name": name, "rules": text }))
 }
 
+/// Spaces are refused, not taken off: policies have judged the path with them.
+fn stored_name(name: &str) -> Result<String, Error> {
+    let stored = normalize_name(name).map_err(Error::bad_request)?;
+    if name != name.trim() {
+        return Err(Error::bad_request("policy name must not begin or end with a space"));
+    }
+    Ok(stored)
+}
+
 fn text(call: &mut Call<'_, Node>, name: &str) -> Result<(String, String), Error> {
-    let name = normalize_name(name).map_err(Error::bad_request)?;
+    let name = stored_name(name)?;
     if name == ROOT {
         return Ok((name, String::new()));
     }
@@ -93,7 +104,7 @@ fn text(call: &mut Call<'_, Node>, name: &str) -> Result<(String, String), Error
 }
 
 async fn write(call: &mut Call<'_, Node>, input: WritePolicy) -> Result<Reply, Error> {
-    let name = normalize_name(&input.name).map_err(Error::bad_request)?;
+    let name = stored_name(&input.name)?;
     if is_reserved(&name) {
         return Err(Error::BadRequest(format!("cannot update {name:?} policy")));
     }
@@ -113,7 +124,7 @@ async fn write(call: &mut Call<'_, Node>, input: WritePolicy) -> Result<Reply, E
 }
 
 async fn delete(call: &mut Call<'_, Node>, input: PolicyName) -> Result<Reply, Error> {
-    let name = normalize_name(&input.name).map_err(Error::bad_request)?;
+    let name = stored_name(&input.name)?;
     if is_reserved(&name) || name == DEFAULT {
         return Err(Error::BadRequest(format!("cannot delete {name} policy")));
     }

@@ -30,6 +30,7 @@ mod once;
 mod overtaken;
 mod paging;
 mod parity;
+mod restrictions;
 mod routing;
 mod server;
 mod sys;

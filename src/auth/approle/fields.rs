@@ -19,6 +19,7 @@ pub(super) fn routes() -> Vec<Route> {
              token-bound-cidrs, bind-secret-id, secret-id-ttl, secret-id-num-uses, \
              secret-id-bound-cidrs, bound-cidr-list or local-secret-ids.",
         )
+        .ignoring_case()
         .read(read)
         .write(write)
         .delete(delete),

@@ -12,11 +12,13 @@ pub(super) fn routes() -> Vec<Route> {
     vec![
         Route::new("role", "The names of the roles.").list(list),
         Route::new("role/{role_name}", "A role: which secret ids it has, and what tokens may do.")
+            .ignoring_case()
             .exists(exists)
             .read(read)
             .write(write)
             .delete(delete),
         Route::new("role/{role_name}/role-id", "A role's id, which programs log in with.")
+            .ignoring_case()
             .read(read_role_id)
             .write(write_role_id),
     ]

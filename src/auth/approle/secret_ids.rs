@@ -20,24 +20,30 @@ use crate::secret::Secret;
 pub(super) fn routes() -> Vec<Route> {
     vec![
         Route::new("role/{role_name}/secret-id", "Draw a secret id; list the accessors of all.")
+            .ignoring_case()
             .list(list)
             .write(draw),
         Route::new("role/{role_name}/custom-secret-id", "Make a secret id of one's own.")
+            .ignoring_case()
             .write(custom),
         Route::new("role/{role_name}/secret-id/lookup", "What is known of a secret id.")
+            .ignoring_case()
             .write(lookup),
         Route::new("role/{role_name}/secret-id/destroy", "End a secret id.")
+            .ignoring_case()
             .write(destroy)
             .delete(destroy),
         Route::new(
             "role/{role_name}/secret-id-accessor/lookup",
             "What is known of a secret id, by its accessor.",
         )
+        .ignoring_case()
         .write(lookup_accessor),
         Route::new(
             "role/{role_name}/secret-id-accessor/destroy",
             "End a secret id, by its accessor.",
         )
+        .ignoring_case()
         .write(destroy_accessor)
         .delete(destroy_accessor),
     ]

@@ -24,6 +24,7 @@ pub(super) fn routes() -> Vec<Route> {
     vec![
         Route::new("crls", "The names of the lists of revoked certificates.").list(list),
         Route::new("crls/{name}", "A list of revoked certificates (CRL): they log nobody in.")
+            .ignoring_case()
             .read(read)
             .write(write)
             .delete(delete),

@@ -22,6 +22,7 @@ pub(super) fn routes() -> Vec<Route> {
             "certs/{name}",
             "A role: which certificates log in, and what their tokens may do.",
         )
+        .ignoring_case()
         .read(read)
         .write(write)
         .delete(delete),

@@ -14,12 +14,16 @@ pub(super) fn routes() -> Vec<Route> {
     vec![
         Route::new("users", "The names of the users.").list(list),
         Route::new("users/{username}", "A user: who may log in, and what their tokens may do.")
+            .ignoring_case()
             .exists(exists)
             .read(read)
             .write(write)
             .delete(delete),
-        Route::new("users/{username}/password", "Change a user's password.").write(set_password),
+        Route::new("users/{username}/password", "Change a user's password.")
+            .ignoring_case()
+            .write(set_password),
         Route::new("users/{username}/policies", "Change what a user's tokens may do.")
+            .ignoring_case()
             .write(set_policies),
     ]
 }

@@ -25,6 +25,7 @@ pub(super) fn routes() -> Vec<Route> {
             .delete(delete_by_id),
         Route::new("entity/name", "The names of the entities.").list(list_names),
         Route::new("entity/name/{name}", "An entity, by its name.")
+            .ignoring_case()
             .read(read_by_name)
             .write(write_by_name)
             .delete(delete_by_name),

@@ -26,6 +26,7 @@ pub(super) fn routes() -> Vec<Route> {
             .delete(delete_by_id),
         Route::new("group/name", "The names of the groups.").list(list_names),
         Route::new("group/name/{name}", "A group, by its name.")
+            .ignoring_case()
             .read(read_by_name)
             .write(write_by_name)
             .delete(delete_by_name),

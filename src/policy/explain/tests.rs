@@ -5,7 +5,7 @@ use serde_json::json;
 use super::{Explanation, Question, explain};
 use crate::clock::Timestamp;
 use crate::policy::{Access, Policy, Refusal};
-use crate::request::{Operation, Params};
+use crate::request::{Operation, Params, Spelling};
 
 fn policies(texts: &[&str]) -> Vec<Policy> {
     let parse = |(at, text): (usize, &&str)| Policy::parse(&format!("p{at}"), text).unwrap();
@@ -13,7 +13,14 @@ fn policies(texts: &[&str]) -> Vec<Policy> {
 }
 
 fn ask(texts: &[&str], operation: Operation, path: &str, params: &Params) -> Explanation {
-    let question = Question { operation, path, params, wrap_ttl: None, access: Access::Ordinary };
+    let question = Question {
+        spelling: Spelling::default(),
+        operation,
+        path,
+        params,
+        wrap_ttl: None,
+        access: Access::Ordinary,
+    };
     explain(&policies(texts), None, Timestamp::ZERO, &question)
 }
 
@@ -69,6 +76,7 @@ path "b" { capabilities = ["read"] min_wrapping_ttl = "5s" }"#;
     let told = ask(&[text], Operation::Read, "b", &Params::new());
     assert_eq!(told.refusal, Some(Refusal::WrappingTtl));
     let question = Question {
+        spelling: Spelling::default(),
         operation: Operation::Read,
         path: "b",
         params: &Params::new(),

@@ -1,0 +1,89 @@
+//! What a policy forbids is forbidden however the request is written.
+
+use serde_json::{Value, json};
+use strongroom::request::{Error, Operation};
+
+use crate::harness::{Server, data};
+use crate::token::{create, policy};
+
+const ALLOW: &str = r#"capabilities = ["create", "read", "update", "list", "sudo"]"#;
+const DENY: &str = r#"capabilities = ["deny"]"#;
+
+fn server() -> Server {
+    let server = Server::new();
+    for kind in ["approle", "cert", "userpass"] {
+        server.write(&format!("sys/auth/{kind}"), &json!({ "type": kind })).unwrap();
+    }
+    server
+}
+
+fn token(server: &Server, rules: &[(&str, &str)]) -> String {
+    let rules: Vec<_> =
+        rules.iter().map(|(path, rule)| format!("path {path:?} {{ {rule} }}")).collect();
+    policy(server, "p", &rules.join("\n"));
+    create(server, &json!({"policies": ["p"]}))
+}
+
+/// `explain` must say the same.
+fn may_write(server: &Server, token: &str, path: &str, params: &Value) -> bool {
+    let may = !matches!(server.send(Operation::Update, path, params, token), Err(Error::Denied));
+    let asked = json!({"token": token, "path": path, "operation": "update", "parameters": params});
+    assert_eq!(
+        data(server.write("sys/policies/explain", &asked).unwrap())["allowed"],
+        may,
+        "{path}"
+    );
+    may
+}
+
+#[test]
+fn a_rule_for_what_is_below_a_path_does_not_grant_the_path_with_a_slash() {
+    let server = server();
+    for path in ["auth/userpass/users/bob/", "auth/token/create/"] {
+        for (end, may) in [("*", false), ("+", false), ("", true)] {
+            let token = token(&server, &[(&format!("{path}{end}"), ALLOW)]);
+            assert_eq!(may_write(&server, &token, path, &json!({})), may, "{path}{end}");
+        }
+    }
+    let token = token(&server, &[("sys/leases/revoke-prefix/db/*", ALLOW)]);
+    assert!(may_write(&server, &token, "sys/leases/revoke-prefix/db/", &json!({})));
+}
+
+#[test]
+fn capitals_get_round_no_rule_where_names_have_no_case() {
+    let server = server();
+    for route in [
+        "sys/policies/acl/{}",
+        "sys/policy/{}",
+        "sys/config/auditing/request-headers/{}",
+        "auth/approle/role/{}/secret-id",
+        "auth/approle/role/{}/policies",
+        "auth/userpass/users/{}/password",
+        "auth/cert/certs/{}",
+        "auth/cert/crls/{}",
+        "identity/entity/name/{}",
+        "identity/group/name/{}",
+    ] {
+        let path = |name| route.replace("{}", name);
+        for denied in ["admin", "Admin"] {
+            let token = token(&server, &[("*", ALLOW), (&path(denied), DENY)]);
+            for (name, may) in [("admin", false), ("ADMIN", false), ("Other", true)] {
+                assert_eq!(
+                    may_write(&server, &token, &path(name), &json!({})),
+                    may,
+                    "{route} {name}"
+                );
+            }
+        }
+        let token = token(&server, &[("*", DENY), (&path("Bob"), ALLOW)]);
+        assert!(may_write(&server, &token, &path("Bob"), &json!({})), "{route}");
+    }
+    let token = token(&server, &[("*", ALLOW), ("auth/token/roles/admin", DENY)]);
+    assert!(may_write(&server, &token, "auth/token/roles/ADMIN", &json!({})), "it is another");
+}
+
+#[test]
+fn a_space_in_the_path_names_no_policy() {
+    let read = Server::new().read("sys/policies/acl/ default");
+    assert!(matches!(read, Err(Error::BadRequest(_))), "{read:?}");
+}
