@@ -87,3 +87,32 @@ fn a_space_in_the_path_names_no_policy() {
     let read = Server::new().read("sys/policies/acl/ default");
     assert!(matches!(read, Err(Error::BadRequest(_))), "{read:?}");
 }
+
+#[test]
+fn a_parameter_is_judged_as_handlers_may_read_it() {
+    let server = server();
+    for (rule, refused, taken) in [
+        (r#"denied_parameters { x = ["admin"] }"#, json!(["ADMIN", ["a", " Admin"]]), json!(["a"])),
+        (
+            r#"denied_parameters { x = [["admin"]] }"#,
+            json!(["admin", ["a", "admin"]]),
+            json!([["a"]]),
+        ),
+        ("denied_parameters { x = [true] }", json!(["1", "T", 2]), json!([false, "0"])),
+        ("denied_parameters { x = [0] }", json!(["00", "", false]), json!([1])),
+        (
+            r#"allowed_parameters { x = ["dev-*", "a,b"] }"#,
+            json!(["dev-a,admin"]),
+            json!(["dev-a, dev-b", "a,b"]),
+        ),
+        (r#"required_parameters = ["x"]"#, json!([null]), json!([1])),
+    ] {
+        let token = token(&server, &[("cubbyhole/a", &format!("{ALLOW} {rule}"))]);
+        for (values, expected) in [(refused, false), (taken, true)] {
+            for value in values.as_array().unwrap() {
+                let may = may_write(&server, &token, "cubbyhole/a", &json!({ "x": value }));
+                assert_eq!(may, expected, "{rule}: {value}");
+            }
+        }
+    }
+}

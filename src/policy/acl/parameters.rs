@@ -12,7 +12,8 @@ use crate::request::Params;
 /// in Vault, where reads would otherwise fail.
 pub(super) fn refusal(permissions: &Permissions, params: &Params) -> Option<Refusal> {
     for name in &permissions.required_parameters {
-        if !params.contains_key(name) {
+        // Handlers take `null` for nothing.
+        if params.get(name).is_none_or(Value::is_null) {
             return Some(Refusal::ParameterRequired(name.clone()));
         }
     }
@@ -45,26 +46,48 @@ pub(super) fn refusal(permissions: &Permissions, params: &Params) -> Option<Refu
 /// The name that stands for every parameter.
 const ANY: &str = "*";
 
+/// Handlers take `"a,b"` for a list: no wildcard reaches over a comma.
 fn is_allowed(value: &Value, values: &[Value]) -> bool {
-    values.is_empty() || values.iter().any(|known| matches(value, known))
+    let is_known = |value: &Value| values.iter().any(|known| matches(value, known));
+    let are_all_known = |text: &str| {
+        !text.contains(',') || text.split(',').all(|part| is_known(&part.trim().into()))
+    };
+    values.is_empty()
+        || values.contains(value)
+        || is_known(value) && value.as_str().is_none_or(are_all_known)
 }
 
-/// Stricter than [`is_allowed`], and than Vault. Handlers take `"5"` for 5 and `["a"]` for `"a"`,
+/// Stricter than Vault. Handlers take `"5"` for 5, `"1"` for true, `["a"]` for `"a"`, and some `"A"` for it,
 /// so that what is denied in one form is denied in all of them.
 fn is_denied(value: &Value, values: &[Value]) -> bool {
-    if is_allowed(value, values) {
-        return true;
-    }
-    match value {
-        Value::Array(elements) => elements.iter().any(|element| is_denied(element, values)),
-        Value::Bool(_) | Value::Number(_) | Value::String(_) => {
-            let text = weak_text(value);
-            values.iter().any(|known| text_matches(&text, &weak_text(known)))
-                || text.split(',').any(|part| {
-                    values.iter().any(|known| text_matches(part.trim(), &weak_text(known)))
-                })
+    values.is_empty() || values.iter().any(|known| may_mean(value, known))
+}
+
+fn may_mean(value: &Value, known: &Value) -> bool {
+    match (value, known) {
+        _ if matches(value, known) => true,
+        (_, Value::Array(all)) if !all.is_empty() => all.iter().all(|known| may_mean(value, known)),
+        (Value::Array(elements), _) => elements.iter().any(|element| may_mean(element, known)),
+        (Value::Null | Value::Object(_), _) => false,
+        _ => {
+            let (text, known) = (weak_text(value), weak_text(known));
+            let mut parts = text.split(',').map(str::trim).chain([text.as_str()]);
+            parts.any(|part| text_may_mean(part, &known))
         }
-        Value::Null | Value::Object(_) => false,
+    }
+}
+
+fn text_may_mean(text: &str, known: &str) -> bool {
+    let number = match text {
+        "t" | "true" => Some(1.0),
+        "" | "f" | "false" => Some(0.0),
+        _ => text.parse::<f64>().ok(),
+    };
+    match (number, known) {
+        _ if text_matches(text, known) => true,
+        (None, _) => false,
+        (Some(number), "true" | "false") => (number != 0.0) == (known == "true"),
+        (Some(number), _) => known.parse() == Ok(number),
     }
 }
 
@@ -99,7 +122,7 @@ fn same_number(one: &Number, other: &Number) -> bool {
 
 fn weak_text(value: &Value) -> String {
     match value {
-        Value::String(text) => text.clone(),
+        Value::String(text) => text.to_lowercase(),
         other => other.to_string(),
     }
 }
