@@ -19,7 +19,6 @@ use super::builtin::ROOT;
 use super::capability::{Capabilities, Capability};
 use super::parse::{Permissions, Policy, merge_names, merge_parameters};
 use super::pattern::{Pattern, Shape};
-use super::template;
 use crate::clock::Timestamp;
 use crate::request::{Identity, Operation, Params};
 
@@ -219,14 +218,8 @@ impl Acl {
                     let valid_until = acl.valid_until.map_or(expiration, |at| at.min(expiration));
                     acl.valid_until = Some(valid_until);
                 }
-                let pattern = if rules.is_templated() {
-                    template::resolve(&rules.path, identity, policy.template_limits)
-                        .and_then(|path| Pattern::parse(&path))
-                } else {
-                    Pattern::parse(&rules.path)
-                };
-                if let Some(pattern) = pattern {
-                    acl.add(&name, pattern.below(&policy.namespace), &rules.permissions);
+                if let Some(pattern) = Pattern::of_rule(policy, rules, identity) {
+                    acl.add(&name, pattern, &rules.permissions);
                 }
             }
         }

@@ -9,7 +9,6 @@ use super::builtin::ROOT;
 use super::capability::Capability;
 use super::parse::{PathRules, Policy};
 use super::pattern::Pattern;
-use super::template;
 use crate::clock::Timestamp;
 use crate::request::Identity;
 
@@ -98,12 +97,7 @@ fn resolve(
     if rules.expiration.is_some_and(|expiration| expiration <= now) {
         return None;
     }
-    let pattern = if rules.is_templated() {
-        Pattern::parse(&template::resolve(&rules.path, identity, policy.template_limits)?)?
-    } else {
-        Pattern::parse(&rules.path)?
-    };
-    Some(pattern.below(&policy.namespace))
+    Pattern::of_rule(policy, rules, identity)
 }
 
 fn source(policy: &Policy, rules: &PathRules) -> Source {

@@ -2,6 +2,10 @@
 
 use std::cmp::Reverse;
 
+use super::parse::{PathRules, Policy};
+use super::template;
+use crate::request::Identity;
+
 /// A path of a rule. `*` is a wildcard as the last character only, `+` as a whole segment only.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub(super) struct Pattern {
@@ -36,9 +40,27 @@ pub(super) struct Rank<'a> {
 impl Pattern {
     /// `None` where `+*` is in it, which has no meaning.
     pub(super) fn parse(path: &str) -> Option<Self> {
-        if path.contains("+*") {
-            return None;
-        }
+        (!path.contains("+*")).then(|| Self::of(path))
+    }
+
+    /// Of a rule, below its policy's namespace; `None` where its template cannot be filled in.
+    pub(super) fn of_rule(
+        policy: &Policy,
+        rules: &PathRules,
+        identity: Option<&Identity>,
+    ) -> Option<Self> {
+        let pattern = if !rules.is_templated() {
+            Self::parse(&rules.path)?
+        } else if rules.permissions.capabilities.denies() {
+            // Whatever the values are: to drop this rule would allow more.
+            Self::of(&template::filled(&rules.path, identity, |_| true)?)
+        } else {
+            Self::parse(&template::resolve(&rules.path, identity, policy.template_limits)?)?
+        };
+        Some(pattern.below(&policy.namespace))
+    }
+
+    fn of(path: &str) -> Self {
         let path = path.strip_prefix('/').unwrap_or(path);
         let (text, prefix) = match path.strip_suffix('*') {
             Some(text) => (text, true),
@@ -53,7 +75,7 @@ impl Pattern {
             (true, false) => Shape::Segments,
             (true, true) => Shape::SegmentsPrefix,
         };
-        Some(Self { shape, text: text.to_owned() })
+        Self { shape, text: text.to_owned() }
     }
 
     /// The same, for paths below a namespace: empty, or with a trailing slash.

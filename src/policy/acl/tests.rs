@@ -448,3 +448,14 @@ fn names_are_told_that_rules_spell_out() {
         assert_eq!(names, expected, "{directory}");
     }
 }
+
+#[test]
+fn a_template_denies_whatever_is_in_the_name() {
+    let text = r#"path "a/*" { capabilities = ["read"] }
+                  path "a/{{identity.entity.name}}" { capabilities = ["deny"] }"#;
+    for name in ["bob+x", "b/c", "b*c", "b+*", "+"] {
+        let identity = Identity { name: name.into(), ..Identity::default() };
+        let acl = Acl::compile([&policy("p", text)], Some(&identity), Timestamp::ZERO);
+        assert!(refusal(&acl, Operation::Read, &format!("a/{name}")).is_some(), "{name}");
+    }
+}
