@@ -103,6 +103,7 @@ impl Pipeline {
                 deciding.is_allowed() && past::may_copy(&acl, request, caller)
             }
         };
+        known.pagination_limit = deciding.pagination_limit;
         known.policies = Some(results(&deciding, allowed));
         Ok(if allowed { verdict } else { Verdict::denied(verdict.spent) })
     }

@@ -20,6 +20,8 @@ pub(super) struct Known {
     pub(super) caller: Option<Caller>,
     pub(super) mount: Option<Arc<MountEntry>>,
     pub(super) policies: Option<PolicyResults>,
+    /// See [`crate::policy::Verdict::pagination_limit`].
+    pub(super) pagination_limit: Option<u64>,
     pub(super) devices: Devices,
     pub(super) is_login: bool,
     /// A read or a list that is no login and does not act outside.
@@ -75,6 +77,14 @@ impl Known {
             confirmation: witness.map_or(Confirmation::Outstanding, Confirmation::Offered),
             ..Self::default()
         }
+    }
+
+    /// The request with the `limit` that its policy gives it; `None` where that gives none.
+    pub(super) fn paged(&self, request: &Request) -> Option<Box<Request>> {
+        let limit = self.pagination_limit?;
+        let mut paged = Box::new(request.clone());
+        paged.params.insert("limit".into(), limit.into());
+        Some(paged)
     }
 
     /// Notes where a request goes. What it returns is the request within its namespace; `None`

@@ -308,6 +308,8 @@ impl Pipeline {
             let help = target.mount.help(&target.path).ok_or(Error::UnsupportedPath)?;
             return Reply::bare(&serde_json::json!({ "help": help, "see_also": null }));
         }
+        let paged = known.paged(request);
+        let request = paged.as_deref().unwrap_or(request);
         let noted = (known.is_pinned && known.is_query).then(|| Box::new(txn.noted()));
         let outcome = match self.run_in_past(txn, request, known, target).await {
             Some(outcome) => outcome,

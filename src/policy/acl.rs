@@ -43,16 +43,14 @@ pub enum Access {
 /// The answer, and why.
 #[derive(Debug, PartialEq)]
 pub struct Verdict<'a> {
-    /// `None`: the request is allowed, once [`Self::mfa_methods`] are passed.
+    /// `None`: the request is allowed.
     pub refusal: Option<Refusal>,
     /// The rule that decided, as written, with templates resolved. `None` where none matched, and
     /// for root and help, which need none.
     pub pattern: Option<&'a str>,
     /// Names of the policies that grant what was asked for.
     pub granting_policies: Vec<&'a str>,
-    /// Of which one must be passed before the request may run. The caller sees to it.
-    pub mfa_methods: &'a [String],
-    /// Most keys that the reply of a listing may have. The caller sees to it.
+    /// The `limit` that the caller is to give a listing which names none.
     pub pagination_limit: Option<u64>,
 }
 
@@ -76,6 +74,8 @@ pub enum Refusal {
     ParameterNotAllowed(String),
     #[error("the rule has a control group, which cannot be satisfied here")]
     ControlGroup,
+    #[error("the rule has `mfa_methods`, which cannot be satisfied here")]
+    Mfa,
 }
 
 impl Refusal {
@@ -94,13 +94,7 @@ impl Verdict<'_> {
     }
 
     fn without_rule(refusal: Option<Refusal>) -> Self {
-        Self {
-            refusal,
-            pattern: None,
-            granting_policies: Vec::new(),
-            mfa_methods: &[],
-            pagination_limit: None,
-        }
+        Self { refusal, pattern: None, granting_policies: Vec::new(), pagination_limit: None }
     }
 }
 
@@ -167,6 +161,9 @@ impl Rule {
         if permissions.control_group {
             return Some(Refusal::ControlGroup);
         }
+        if !permissions.mfa_methods.is_empty() {
+            return Some(Refusal::Mfa);
+        }
         if !wrapping_is_within(permissions, wrap_ttl) {
             return Some(Refusal::WrappingTtl);
         }
@@ -174,6 +171,7 @@ impl Rule {
             Capability::Create | Capability::Patch | Capability::Read | Capability::Update => {
                 parameters::refusal(permissions, params)
             }
+            Capability::List | Capability::Scan => parameters::refusal_of_page(permissions, params),
             _ => None,
         }
     }
@@ -278,8 +276,10 @@ impl Acl {
             refusal,
             pattern: Some(&rule.pattern),
             granting_policies,
-            mfa_methods: &rule.permissions.mfa_methods,
-            pagination_limit: rule.permissions.pagination_limit,
+            pagination_limit: rule
+                .permissions
+                .pagination_limit
+                .filter(|_| operation.lists() && parameters::limit(params) == Some(0)),
         }
     }
 

@@ -300,10 +300,13 @@ fn path_rules(stanza: Stanza, warnings: &mut Vec<String>) -> Result<PathRules, S
                 .to_owned(),
         );
     }
-    if permissions.control_group {
-        warnings.push(
-            "\"control_group\" cannot be satisfied here: the rule refuses every request".to_owned(),
-        );
+    let asks_mfa = !permissions.mfa_methods.is_empty();
+    for (name, is_set) in [("control_group", permissions.control_group), ("mfa_methods", asks_mfa)]
+    {
+        if is_set {
+            warnings
+                .push(format!("{name:?} cannot be satisfied here: the rule refuses every request"));
+        }
     }
     Ok(rules)
 }

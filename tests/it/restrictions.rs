@@ -116,3 +116,33 @@ fn a_parameter_is_judged_as_handlers_may_read_it() {
         }
     }
 }
+
+#[test]
+fn a_rule_that_asks_for_a_second_factor_allows_nothing_without() {
+    let server = Server::new();
+    let token = token(&server, &[("cubbyhole/a", &format!(r#"{ALLOW} mfa_methods = ["totp"]"#))]);
+    assert!(!may_write(&server, &token, "cubbyhole/a", &json!({"x": 1})));
+}
+
+#[test]
+fn a_listing_keeps_to_its_rules_pagination_limit() {
+    let server = Server::new();
+    server.mount("kv/", "kv", &[("version", "2")]);
+    for name in ["a", "b", "c"] {
+        server.write(&format!("kv/data/{name}"), &json!({"data": {"x": 1}})).unwrap();
+    }
+    for (required, without) in [("", Some(2)), (r#"required_parameters = ["limit"]"#, None)] {
+        let token =
+            token(&server, &[("kv/*", &format!("{ALLOW} pagination_limit = 2 {required}"))]);
+        let listed = |params| {
+            let reply = server.send(Operation::List, "kv/metadata/", &params, &token).ok()?;
+            data(reply)["keys"].as_array().map(Vec::len)
+        };
+        assert_eq!(listed(json!({})), without);
+        for (limit, keys) in
+            [("1", Some(1)), ("0", Some(2)), ("max", Some(2)), ("3", None), ("-1", None)]
+        {
+            assert_eq!(listed(json!({ "limit": limit })), keys, "{limit}");
+        }
+    }
+}

@@ -43,6 +43,25 @@ pub(super) fn refusal(permissions: &Permissions, params: &Params) -> Option<Refu
     None
 }
 
+/// By `pagination_limit`, as in OpenBao.
+pub(super) fn refusal_of_page(permissions: &Permissions, params: &Params) -> Option<Refusal> {
+    let (most, name) = (permissions.pagination_limit?, LIMIT.to_owned());
+    if permissions.required_parameters.contains(&name) && !params.contains_key(LIMIT) {
+        return Some(Refusal::ParameterRequired(name));
+    }
+    limit(params).is_none_or(|limit| limit > most).then_some(Refusal::ParameterNotAllowed(name))
+}
+
+/// How many keys a listing asks for; 0: as many as it may. `None` where that is no such number.
+pub(super) fn limit(params: &Params) -> Option<u64> {
+    match params.get(LIMIT).map(weak_text).as_deref() {
+        None | Some("" | "max") => Some(0),
+        Some(text) => text.parse().ok(),
+    }
+}
+
+const LIMIT: &str = "limit";
+
 /// The name that stands for every parameter.
 const ANY: &str = "*";
 

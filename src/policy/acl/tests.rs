@@ -81,20 +81,19 @@ fn sudo_is_needed_on_top_where_the_path_says_so() {
 #[test]
 fn the_verdict_says_what_decided() {
     let acl = acl(&[
-        r#"path "a/*" { capabilities = ["read"] mfa_methods = ["m1"] pagination_limit = 9 }
+        r#"path "a/*" { capabilities = ["read"] pagination_limit = 9 }
            path "b" { capabilities = ["read"] }"#,
-        r#"path "a/*" { capabilities = ["read", "list"] mfa_methods = ["m2", "m1"] pagination_limit = 7 }"#,
+        r#"path "a/*" { capabilities = ["read", "list"] pagination_limit = 7 }"#,
         r#"path "b" { capabilities = ["deny"] }"#,
     ]);
     let verdict = acl.check(Operation::Read, "a/x", &Params::new(), None, Access::Ordinary);
     assert!(verdict.is_allowed());
     assert_eq!(verdict.pattern, Some("a/*"));
     assert_eq!(verdict.granting_policies, ["p0", "p1"]);
-    assert_eq!(verdict.mfa_methods, ["m1", "m2"]);
-    assert_eq!(verdict.pagination_limit, Some(7));
 
     let verdict = acl.check(Operation::List, "a/x/", &Params::new(), None, Access::Ordinary);
     assert_eq!(verdict.granting_policies, ["p1"]);
+    assert_eq!(verdict.pagination_limit, Some(7));
 
     let verdict = acl.check(Operation::Read, "b", &Params::new(), None, Access::Ordinary);
     assert_eq!(verdict.refusal, Some(Refusal::Deny(vec!["p2".into()])));
