@@ -100,7 +100,7 @@ impl Pipeline {
             _ if known.operation == Operation::Help => true,
             Access::Token | Access::OptionalToken | Access::Unauthenticated => true,
             Access::Policy | Access::Sudo => {
-                deciding.is_allowed() && past::may_copy(&acl, request, caller)
+                deciding.is_allowed() && past::may_copy(&acl, &base, request)
             }
         };
         known.pagination_limit = deciding.pagination_limit;

@@ -8,7 +8,7 @@ use super::{Known, Pipeline};
 use crate::barrier::Pasts;
 use crate::mount::MountEntry;
 use crate::policy::{Access, Acl};
-use crate::request::{Body, Caller, Error, Operation, Params, Reply, Request};
+use crate::request::{Body, Error, Operation, Params, Reply, Request};
 use crate::router::Target;
 use crate::txn::Txn;
 
@@ -35,11 +35,11 @@ fn header<'r>(request: &'r Request, name: &str) -> Option<&'r str> {
 }
 
 /// Whoever copies a secret from another path must be allowed to recover that one too: otherwise they
-/// would read what they may not.
-pub(super) fn may_copy(acl: &Acl, request: &Request, caller: &Caller) -> bool {
+/// would read what they may not. `base`: what the paths in `acl` are below.
+pub(super) fn may_copy(acl: &Acl, base: &str, request: &Request) -> bool {
     let Some(source) = source(request) else { return true };
     let path = format!("{}{source}", request.namespace);
-    let path = path.strip_prefix(caller.namespace.as_str()).unwrap_or_default();
+    let path = path.strip_prefix(base).unwrap_or_default();
     let verdict =
         acl.check(Operation::Recover, path, &Params::new(), request.wrap_ttl, Access::Ordinary);
     verdict.is_allowed()

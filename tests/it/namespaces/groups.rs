@@ -1,7 +1,8 @@
 //! Groups of one namespace with members of another.
 
 use serde_json::{Value, json};
-use strongroom::request::{Error, Operation};
+use strongroom::request::{Error, Operation, Request};
+use strongroom::secret::Secret;
 
 use super::{make, read, work, write};
 use crate::harness::{Server, data, line};
@@ -188,4 +189,26 @@ fn members_of_elsewhere_come_and_go_with_what_they_are() {
     work(&server);
     assert_eq!(members(), json!(null));
     write(&server, "a/b/", &path, &json!({ "member_entity_ids": [] })).unwrap();
+}
+
+#[test]
+fn what_may_be_recovered_in_one_namespace_is_no_source_in_another() {
+    let (server, bob, entity) = server();
+    set_mode(&server, "any");
+    for (namespace, path) in [("", "kv/x"), ("a/", "kv/own/*")] {
+        let policy = format!(r#"path "{path}" {{ capabilities = ["recover"] }}"#);
+        write(&server, namespace, "sys/policies/acl/reads", &json!({ "policy": policy })).unwrap();
+        group(&server, namespace, "all", &json!({ "member_entity_ids": [entity] }));
+    }
+    for (source, is_denied) in [("kv/x", true), ("kv/own/x", false)] {
+        let request = Request {
+            operation: Operation::Recover,
+            path: "a/kv/own/copy".into(),
+            token: Some(Secret::new(bob.clone()).into()),
+            headers: [("x-vault-recover-source-path".into(), vec![source.into()])].into(),
+            ..Request::default()
+        };
+        let outcome = server.block_on(server.pipeline.handle(&request));
+        assert_eq!(matches!(outcome, Err(Error::Denied)), is_denied, "{source}: {outcome:?}");
+    }
 }
