@@ -8,7 +8,7 @@ use metrics::histogram;
 
 use super::revocation::{ACT_TIME_MAX, BUSY, deadline};
 use super::{Commit, Known, Pipeline};
-use crate::auth::token::{TokenEntry, TokenStore, auth_of, home};
+use crate::auth::token::{TokenEntry, TokenStore, auth_of, home, renew_created};
 use crate::clock::Timestamp;
 use crate::framework::{Context, Leased, Login, LoginTerms, Mount, TtlTerms};
 use crate::identity::IdentityStore;
@@ -195,8 +195,7 @@ impl Pipeline {
         Ok(Reply { lease: Some(told.into()), warnings, ..Reply::default() })
     }
 
-    /// A token that an auth method made: by the method's rules as they are now, and the limits
-    /// of its mount.
+    /// By the rules of the method that made it, as they are now, and the limits of its mount.
     async fn renew_token(
         &self,
         txn: &mut Txn,
@@ -208,6 +207,9 @@ impl Pipeline {
         let _timed = Timed::begin(histogram!("expire.renew-token"));
         let found = TokenStore::new(&mut txn.core()).get(name)?;
         let found = found.ok_or_else(|| Error::bad_request("token not found"))?;
+        if found.mount_accessor.is_empty() {
+            return renew_created(&mut txn.core(), self.ttl, (name, &found), token, increment);
+        }
         let (entry, method) = self.mount_of(txn, &found.mount_accessor)?;
         let now = txn.now();
         let login = Login {

@@ -19,6 +19,7 @@ mod wrapping;
 pub use create::auth as auth_of;
 pub use names::storage_name;
 pub use prefix::mark_prefix;
+pub use renew::renew_created;
 pub use revoke::{CUBBYHOLES_BELOW, Ending};
 pub use store::{EXPIRY_KIND, NewToken, Revoked, TokenEntry, TokenStore};
 pub use wrapping::Wrapped;

@@ -2,14 +2,15 @@ use schemars::JsonSchema;
 use serde::Deserialize;
 
 use super::create::auth;
-use super::home;
 use super::lookup::FIRST_ROOT_PATH;
-use super::store::TokenStore;
-use super::{Named, by_accessor, by_token, listed, own};
-use crate::framework::{Call, Route, Seconds, TtlTerms};
+use super::store::{TokenEntry, TokenStore};
+use super::{Named, by_accessor, by_token, listed, own, roles};
+use crate::framework::{Call, Route, Seconds, TtlLimits, TtlTerms};
 use crate::identity::IdentityStore;
+use crate::lease::MountPlaces;
 use crate::request::{Error, Reply, Then, TokenType};
 use crate::secret::Secret;
+use crate::txn::Scope;
 
 pub(super) fn routes() -> Vec<Route> {
     vec![
@@ -44,23 +45,22 @@ async fn renew(call: &mut Call<'_>, input: OfToken) -> Result<Reply, Error> {
     let token = token.ok_or_else(|| Error::bad_request("missing token ID"))?;
     let found = by_token(call, &token)?;
     let found = found.ok_or_else(|| Error::bad_request("token not found"))?;
-    extend(call, &found, input.increment)
+    extend(&found, input.increment)
 }
 
 async fn renew_self(call: &mut Call<'_>, input: OfToken) -> Result<Reply, Error> {
     let found = own(call)?;
-    extend(call, &found, input.increment)
+    extend(&found, input.increment)
 }
 
 async fn renew_accessor(call: &mut Call<'_>, input: OfAccessor) -> Result<Reply, Error> {
     let found = by_accessor(call, &input.accessor)?;
     let found = found.ok_or_else(|| listed("invalid accessor"))?;
-    extend(call, &found, input.increment)
+    extend(&found, input.increment)
 }
 
-/// What an auth method made is renewed by its own rules and its mount's limits, which the
-/// pipeline asks for.
-fn extend(call: &mut Call<'_>, found: &Named, increment: Seconds) -> Result<Reply, Error> {
+/// Left to the pipeline: the rules are those of the mount that made it, which may be of another namespace.
+fn extend(found: &Named, increment: Seconds) -> Result<Reply, Error> {
     if increment.0 < 0 {
         return Err(Error::BadRequest(format!(
             "Field validation failed: error converting input for field \"increment\": cannot \
@@ -78,29 +78,45 @@ fn extend(call: &mut Call<'_>, found: &Named, increment: Seconds) -> Result<Repl
     if !entry.renewable {
         return Err(Error::bad_request("lease is not renewable"));
     }
-    if !entry.mount_accessor.is_empty() {
-        let (name, token) = (found.name.clone(), found.id.clone());
-        let then = Then::RenewToken { name, token, increment: increment.unsigned() };
-        return Ok(Reply { then: Some(then), ..Reply::default() });
-    }
-    let terms = TtlTerms {
-        requested: increment.unsigned(),
+    let (name, token) = (found.name.clone(), found.id.clone());
+    let then = Then::RenewToken { name, token, increment: increment.unsigned() };
+    Ok(Reply { then: Some(then), ..Reply::default() })
+}
+
+/// Renews what another token made, over the `core/` scope of the token's namespace: by the limits of
+/// `auth/token/` there, and, as in Vault, by its role as that is now. `increment` in seconds.
+///
+/// # Errors
+/// [`Error::BadRequest`] where its role is gone, or it has lived as long as it may.
+pub fn renew_created(
+    core: &mut Scope<'_>,
+    system: TtlLimits,
+    (name, entry): (&str, &TokenEntry),
+    token: &str,
+    increment: u64,
+) -> Result<Reply, Error> {
+    let mut terms = TtlTerms {
+        requested: increment,
         usual: if entry.ttl_renewed > 0 { entry.ttl_renewed } else { entry.ttl },
         max: 0,
         explicit_max: entry.explicit_max_ttl,
         period: entry.period,
     };
-    let granted = call.ttl.grant(&terms, entry.created, call.now);
+    if !entry.role.is_empty() {
+        let gone = || format!("the token's role {:?} is gone: create a new token", entry.role);
+        let role = roles::get(core, &entry.role)?.ok_or_else(|| Error::BadRequest(gone()))?;
+        let maxima = [entry.explicit_max_ttl, role.explicit_max_ttl];
+        terms.explicit_max = maxima.into_iter().filter(|max| *max > 0).min().unwrap_or(0);
+        terms.period = role.period;
+    }
+    let mount = MountPlaces::new(core).at("auth/token/")?;
+    let (limits, now) = (mount.map_or(system, |mount| system.of(&mount.config)), core.now());
+    let granted = limits.grant(&terms, entry.created, now);
     let granted = granted.ok_or_else(|| Error::bad_request("past the max TTL, cannot renew"))?;
-    let now = call.now;
-    let renewed =
-        TokenStore::new(&mut call.storage).extend(&found.name, entry, granted.ttl, now)?;
-    let mut auth = auth(&renewed, found.id.clone(), granted.ttl);
-    let home = home::of_name(call.storage.home(), &found.name);
-    call.storage.core_of(&home, |core| IdentityStore::new(core).tell(&mut auth, None))?;
-    Ok(Reply {
-        auth: Some(auth.into()),
-        warnings: granted.warning.into_iter().collect(),
-        ..Reply::default()
-    })
+    let entry = TokenEntry { period: terms.period, ..entry.clone() };
+    let renewed = TokenStore::new(core).extend(name, &entry, granted.ttl, now)?;
+    let mut auth = auth(&renewed, token.to_owned(), granted.ttl);
+    IdentityStore::new(core).tell(&mut auth, None)?;
+    let warnings = granted.warning.into_iter().collect();
+    Ok(Reply { auth: Some(auth.into()), warnings, ..Reply::default() })
 }

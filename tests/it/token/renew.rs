@@ -103,3 +103,29 @@ fn slow_clock_brings_nothing_back() {
     server.set_time(10);
     assert!(!lives(&server, &token), "the newest entry's time counts");
 }
+
+#[test]
+fn a_token_keeps_to_its_own_namespaces_limit_wherever_it_is_renewed() {
+    let server = Server::new();
+    crate::namespaces::make(&server, "a/");
+    let limits = json!({"default_lease_ttl": 60, "max_lease_ttl": 100});
+    server.write("sys/auth/token/tune", &limits).unwrap();
+    let token = create(&server, &json!({"policies": ["default"]}));
+    let longer = json!({"increment": "700h"});
+    let renewed = server.send_in("a/", Operation::Update, "auth/token/renew-self", &longer, &token);
+    assert_eq!(auth(renewed.unwrap()).ttl.as_secs(), 100);
+}
+
+#[test]
+fn a_token_is_renewed_by_its_role_as_that_is_now() {
+    let server = Server::new();
+    let role = "auth/token/roles/r";
+    server.write(role, &json!({"token_period": "24h", "allowed_policies": "a"})).unwrap();
+    let token = auth(server.write("auth/token/create/r", &json!({})).unwrap()).client_token;
+    for (field, ttl) in [("token_period", 60), ("token_explicit_max_ttl", 30)] {
+        server.write(role, &json!({ field: ttl })).unwrap();
+        assert_eq!(auth(renew(&server, &token, &json!(null)).unwrap()).ttl.as_secs(), ttl);
+    }
+    server.delete(role).unwrap();
+    assert!(refusal(renew(&server, &token, &json!(null))).contains("is gone"));
+}
