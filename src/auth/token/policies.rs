@@ -23,7 +23,7 @@ pub(super) struct Asked<'a> {
 /// [`Error::BadRequest`], with what is not allowed.
 pub(super) fn choose(asked: Asked<'_>) -> Result<Vec<String>, Error> {
     let no_default = asked.no_default || asked.role.is_some_and(|role| role.no_default_policy);
-    let chosen = match asked.role.filter(|role| role.limits_policies()) {
+    let mut chosen = match asked.role.filter(|role| role.limits_policies()) {
         Some(role) => of_role(role, &asked, no_default)?,
         None if asked.from_above => with_default(asked.requested, !no_default),
         None if asked.requested.is_empty() => asked.parent.to_vec(),
@@ -36,6 +36,8 @@ pub(super) fn choose(asked: Asked<'_>) -> Result<Vec<String>, Error> {
         }
         None => with_default(asked.requested, !no_default),
     };
+    // As in Vault, the request's word holds for one that is inherited or named too; a role's does not.
+    chosen.retain(|name| !asked.no_default || name != DEFAULT);
     if chosen.iter().any(|name| name == RESPONSE_WRAPPING) {
         return Err(Error::BadRequest(format!("cannot assign policy {RESPONSE_WRAPPING:?}")));
     }

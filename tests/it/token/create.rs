@@ -306,3 +306,10 @@ fn whatever_is_asked_counts_as_a_use() {
     assert_eq!(refusal(outcome), "bad token", "nothing is left of it");
     assert!(judge("auth/token/lookup-self").is_err());
 }
+
+#[test]
+fn the_default_policy_is_not_inherited_where_none_is_wanted() {
+    let server = Server::new();
+    let made = create_as(&server, &admin(&server), &json!({"no_default_policy": true})).unwrap();
+    assert_eq!(lookup(&server, &made.client_token)["policies"], json!(["adm"]));
+}
