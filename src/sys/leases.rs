@@ -271,8 +271,12 @@ async fn revoke_lease(call: &mut Call<'_, Node>, input: Revoke) -> Result<Reply,
 /// `None` where there is no such lease.
 fn end(call: &mut Call<'_, Node>, id: &str, sync: bool) -> Result<Option<Reply>, Error> {
     let accepted = || Reply { status: Some(202), ..Reply::default() };
-    if let Some((path, name)) = path_and_name(id)
-        && token_of(call, id)?.is_some_and(|(_, token_path)| token_path == path)
+    // Whatever it stands on: a disabled entity may be enabled again.
+    if let Some((path, name)) = path_and_name(id).filter(|(_, name)| is_token_name(name))
+        && let Some(token) = TokenStore::new(&mut call.storage).get(name)?
+        && token.path == path
+        && token.leased_by().is_some()
+        && token.is_valid(call.now)
     {
         TokenStore::new(&mut call.storage).revoke(name)?;
         return Ok(Some(if sync { Reply::default() } else { accepted() }));

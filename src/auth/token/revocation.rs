@@ -1,9 +1,11 @@
 //! What revokes tokens, as callers know it. How it is done is `revoke.rs`'s.
 
+use std::sync::Arc;
+
 use schemars::JsonSchema;
 use serde::Deserialize;
 
-use super::store::TokenStore;
+use super::store::{TokenEntry, TokenStore};
 use super::{Named, by_accessor, by_token, own};
 use crate::framework::{Call, NoParams, Route};
 use crate::request::{Error, Reply, TokenType};
@@ -34,10 +36,12 @@ struct OfAccessor {
 
 /// An unknown token is as good as revoked.
 async fn revoke(call: &mut Call<'_>, input: OfToken) -> Result<Reply, Error> {
-    match named(call, input)? {
-        Some(found) => end(call, &found),
-        None => Ok(Reply::default()),
+    let token = given(input)?;
+    if let Some(found) = by_token(call, &token)? {
+        return end(call, &found);
     }
+    let found = TokenStore::new(&mut call.storage).find(&token)?;
+    end_suspended(call, found).map(|_| Reply::default())
 }
 
 async fn revoke_self(call: &mut Call<'_>, _: NoParams) -> Result<Reply, Error> {
@@ -46,9 +50,29 @@ async fn revoke_self(call: &mut Call<'_>, _: NoParams) -> Result<Reply, Error> {
 }
 
 async fn revoke_accessor(call: &mut Call<'_>, input: OfAccessor) -> Result<Reply, Error> {
-    match by_accessor(call, &input.accessor)? {
-        Some(found) => end(call, &found),
-        None => Ok(Reply::default().warn("No token found with this accessor")),
+    if let Some(found) = by_accessor(call, &input.accessor)? {
+        return end(call, &found);
+    }
+    let found = TokenStore::new(&mut call.storage).find_by_accessor(&input.accessor)?;
+    if end_suspended(call, found)? {
+        return Ok(Reply::default());
+    }
+    Ok(Reply::default().warn("No token found with this accessor"))
+}
+
+/// A token that is good for nothing by what it stands on may be so only while an entity is disabled.
+/// Whether it was such a one.
+fn end_suspended(
+    call: &mut Call<'_>,
+    found: Option<(String, Arc<TokenEntry>)>,
+) -> Result<bool, Error> {
+    match found {
+        Some((name, entry))
+            if entry.token_type == TokenType::Service && entry.is_valid(call.now) =>
+        {
+            TokenStore::new(&mut call.storage).revoke(&name).map(|()| true)
+        }
+        _ => Ok(false),
     }
 }
 
@@ -56,7 +80,7 @@ async fn revoke_orphan(call: &mut Call<'_>, input: OfToken) -> Result<Reply, Err
     if !call.caller.is_some_and(|caller| caller.has_sudo) {
         return Err(Error::bad_request("root or sudo privileges required to revoke and orphan"));
     }
-    let found = named(call, input)?;
+    let found = by_token(call, &given(input)?)?;
     let found = found.ok_or_else(|| Error::bad_request("token to revoke not found"))?;
     // Sudo here says nothing of the namespaces above, where its children would become orphans.
     if found.name.contains('@') {
@@ -67,10 +91,9 @@ async fn revoke_orphan(call: &mut Call<'_>, input: OfToken) -> Result<Reply, Err
     Ok(Reply::default())
 }
 
-fn named(call: &mut Call<'_>, input: OfToken) -> Result<Option<Named>, Error> {
+fn given(input: OfToken) -> Result<Secret<String>, Error> {
     let token = input.token.filter(|token| !token.expose().is_empty());
-    let token = token.ok_or_else(|| Error::bad_request("missing token ID"))?;
-    by_token(call, &token)
+    token.ok_or_else(|| Error::bad_request("missing token ID"))
 }
 
 fn end(call: &mut Call<'_>, found: &Named) -> Result<Reply, Error> {

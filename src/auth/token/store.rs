@@ -243,6 +243,17 @@ impl<'s, 't> TokenStore<'s, 't> {
         accessor: &str,
         now: Timestamp,
     ) -> Result<Option<(String, Arc<TokenEntry>)>, Error> {
+        let Some((name, entry)) = self.find_by_accessor(accessor)? else {
+            return Ok(None);
+        };
+        Ok(self.is_live(&entry, now)?.then_some((name, entry)))
+    }
+
+    /// As [`Self::find`].
+    pub(super) fn find_by_accessor(
+        &mut self,
+        accessor: &str,
+    ) -> Result<Option<(String, Arc<TokenEntry>)>, Error> {
         if accessor.is_empty() || accessor.contains('/') || accessor.starts_with('.') {
             return Ok(None);
         }
@@ -251,7 +262,7 @@ impl<'s, 't> TokenStore<'s, 't> {
                 && let Some(entry) = self.get(&name)?
                 && entry.accessor == accessor
             {
-                return Ok(self.is_live(&entry, now)?.then_some((name, entry)));
+                return Ok(Some((name, entry)));
             }
         }
         Ok(None)

@@ -212,3 +212,26 @@ fn what_may_be_recovered_in_one_namespace_is_no_source_in_another() {
         assert_eq!(matches!(outcome, Err(Error::Denied)), is_denied, "{source}: {outcome:?}");
     }
 }
+
+#[test]
+fn a_token_that_is_revoked_while_its_makers_entity_is_disabled_stays_revoked() {
+    let (server, bob, entity) = server();
+    write(&server, "a/", "sys/policies/acl/reads", &json!({"policy": super::ALL})).unwrap();
+    let disable = |disabled: bool| {
+        let params = json!({"disabled": disabled, "policies": ["reads"]});
+        write(&server, "a/", &format!("identity/entity/id/{entity}"), &params).unwrap();
+    };
+    disable(false);
+    for path in ["auth/token/revoke", "auth/token/revoke-accessor", "sys/leases/revoke"] {
+        let made = super::create(&server, "a/b/", &json!({"policies": ["reads"]}), &bob).unwrap();
+        assert_eq!(reads(&server, &made.client_token), ["a/b/"]);
+        let leases = data(server.list("a/b/sys/leases/lookup/auth/token/create/").unwrap());
+        let lease = format!("auth/token/create/{}", leases["keys"][0].as_str().unwrap());
+        disable(true);
+        let named =
+            json!({"token": made.client_token, "accessor": made.accessor, "lease_id": lease});
+        write(&server, "a/b/", path, &named).unwrap();
+        disable(false);
+        assert!(reads(&server, &made.client_token).is_empty(), "{path}");
+    }
+}
