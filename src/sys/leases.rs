@@ -60,6 +60,10 @@ struct OfLease {
 }
 
 fn id_of(in_body: String, in_path: String) -> Result<String, Error> {
+    // Policies have judged the path.
+    if !in_body.is_empty() && !in_path.is_empty() && in_body != in_path {
+        return Err(Error::bad_request("the path and `lease_id` name different leases: give one"));
+    }
     let id = [in_body, in_path].into_iter().find(|id| !id.is_empty());
     id.ok_or_else(|| Error::bad_request("lease_id must be specified"))
 }
@@ -265,11 +269,16 @@ async fn renew_lease(call: &mut Call<'_, Node>, input: Renew) -> Result<Reply, E
 
 async fn revoke_lease(call: &mut Call<'_, Node>, input: Revoke) -> Result<Reply, Error> {
     let id = id_of(input.lease_id, input.url_lease_id)?;
-    Ok(end(call, &id, input.sync)?.unwrap_or_default())
+    Ok(end(call, &id, Force::No, input.sync)?.unwrap_or_default())
 }
 
 /// `None` where there is no such lease.
-fn end(call: &mut Call<'_, Node>, id: &str, sync: bool) -> Result<Option<Reply>, Error> {
+fn end(
+    call: &mut Call<'_, Node>,
+    id: &str,
+    force: Force,
+    sync: bool,
+) -> Result<Option<Reply>, Error> {
     let accepted = || Reply { status: Some(202), ..Reply::default() };
     // Whatever it stands on: a disabled entity may be enabled again.
     if let Some((path, name)) = path_and_name(id).filter(|(_, name)| is_token_name(name))
@@ -285,7 +294,7 @@ fn end(call: &mut Call<'_, Node>, id: &str, sync: bool) -> Result<Option<Reply>,
         return Ok(None);
     };
     let now = call.now;
-    LeaseStore::new(&mut call.storage).end(&mount, id, now, Force::No)?;
+    LeaseStore::new(&mut call.storage).end(&mount, id, now, force)?;
     Ok(Some(match (sync, lease.acts) {
         (true, false) => Reply::default(),
         (true, true) => {
@@ -297,20 +306,12 @@ fn end(call: &mut Call<'_, Node>, id: &str, sync: bool) -> Result<Option<Reply>,
 }
 
 async fn revoke_prefix(call: &mut Call<'_, Node>, input: Prefix) -> Result<Reply, Error> {
-    check_prefix(call, &input.prefix)?;
-    // As in Vault: a whole id is one lease.
-    if !input.prefix.ends_with('/')
-        && let Some(reply) = end(call, &input.prefix, input.sync)?
-    {
-        return Ok(reply);
-    }
-    mark(call, &input.prefix, Force::No, input.sync)
+    end_below(call, &input.prefix, Force::No, input.sync)
 }
 
 /// As in Vault, answered once all have ended.
 async fn revoke_force(call: &mut Call<'_, Node>, input: Below) -> Result<Reply, Error> {
-    check_prefix(call, &input.prefix)?;
-    mark(call, &input.prefix, Force::Yes, true)
+    end_below(call, &input.prefix, Force::Yes, true)
 }
 
 fn check_prefix(call: &Call<'_, Node>, prefix: &str) -> Result<(), Error> {
@@ -323,7 +324,19 @@ fn check_prefix(call: &Call<'_, Node>, prefix: &str) -> Result<(), Error> {
     Err(Error::UnsupportedPath)
 }
 
-fn mark(call: &mut Call<'_, Node>, prefix: &str, force: Force, sync: bool) -> Result<Reply, Error> {
+fn end_below(
+    call: &mut Call<'_, Node>,
+    prefix: &str,
+    force: Force,
+    sync: bool,
+) -> Result<Reply, Error> {
+    check_prefix(call, prefix)?;
+    // As in Vault: a whole id is one lease.
+    if !prefix.ends_with('/')
+        && let Some(reply) = end(call, prefix, force, sync)?
+    {
+        return Ok(reply);
+    }
     let prefix = format!("{}/", prefix.trim_matches('/'));
     let job = format!("revoke-prefix-{}", call.rng.base62(24));
     mark_prefix(&mut call.storage, &job, &prefix, force)?;

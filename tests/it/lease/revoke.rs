@@ -384,3 +384,22 @@ fn a_revocation_that_was_decided_is_never_said_not_to_have_been() {
     let outcome = revoke(&server, &id);
     assert!(matches!(outcome, Err(Error::LeadershipLost)), "{outcome:?}");
 }
+
+#[test]
+fn one_lease_is_forced_by_its_id() {
+    let (server, backend, _) = server();
+    let [one, other] = [(); 2].map(|()| issue(&server, "db/creds/app").id);
+    backend.set(Mode::Fails);
+    server.write(&format!("sys/leases/revoke-force/{one}"), &json!({})).unwrap();
+    assert!(!exists(&server, &one) && exists(&server, &other));
+}
+
+#[test]
+fn the_body_names_no_other_lease_than_the_path() {
+    let (server, _, _) = server();
+    let id = issue(&server, "other/creds/app").id;
+    for path in ["sys/leases/renew/db/creds/app/x", "sys/leases/revoke/db/creds/app/x"] {
+        let outcome = server.write(path, &json!({ "lease_id": id }));
+        assert!(matches!(outcome, Err(Error::BadRequest(_))), "{outcome:?}");
+    }
+}
