@@ -58,6 +58,22 @@ impl<'s, 't> MountPlaces<'s, 't> {
         Ok(accessors)
     }
 
+    /// What a prefix was at a mount's former paths, which the ids of its older leases begin with. None
+    /// where the prefix is not of the path that it has now.
+    ///
+    /// # Errors
+    /// Where the store cannot be read.
+    pub fn former_prefixes(&mut self, accessor: &str, prefix: &str) -> Result<Vec<String>, Error> {
+        let Some(former) = self.scope.get_shared::<Vec<String>>(&former_key(accessor))? else {
+            return Ok(Vec::new());
+        };
+        let within = self.by_accessor(accessor)?.and_then(|mount| {
+            let path = mount.api_path();
+            prefix.strip_prefix(&path).or(path.starts_with(prefix).then_some(""))
+        });
+        Ok(former.iter().filter_map(|path| Some([path, within?].concat())).collect())
+    }
+
     /// The mount at a path, as [`MountEntry::api_path`] has it; not noted.
     ///
     /// # Errors

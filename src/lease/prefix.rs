@@ -1,3 +1,4 @@
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
@@ -13,14 +14,23 @@ pub struct PrefixMark {
     /// With a trailing slash.
     pub prefix: String,
     pub issued_until: Timestamp,
+    /// By a mount's accessor: see [`super::MountPlaces::former_prefixes`].
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub former: BTreeMap<String, Vec<String>>,
 }
 
 impl PrefixMark {
-    /// `path` is a lease's id without its last segment.
-    pub fn covers(&self, path: &str, issued: Timestamp) -> bool {
-        let below = path.strip_prefix(self.prefix.trim_end_matches('/'));
-        issued <= self.issued_until
-            && below.is_some_and(|below| below.is_empty() || below.starts_with('/'))
+    /// Of mounts that were never moved.
+    pub fn new(prefix: String, issued_until: Timestamp) -> Self {
+        Self { prefix, issued_until, former: BTreeMap::new() }
+    }
+
+    /// `mount` is an accessor, `path` a lease's id without its last segment.
+    pub fn covers(&self, mount: &str, path: &str, issued: Timestamp) -> bool {
+        let prefixes = self.former.get(mount).into_iter().flatten().chain([&self.prefix]);
+        let mut below =
+            prefixes.filter_map(|prefix| path.strip_prefix(prefix.trim_end_matches('/')));
+        issued <= self.issued_until && below.any(|below| below.is_empty() || below.starts_with('/'))
     }
 }
 
@@ -43,6 +53,12 @@ impl<'s, 't> PrefixMarks<'s, 't> {
             )));
         }
         self.scope.put(&key(name), mark)
+    }
+
+    /// # Errors
+    /// Where the store cannot be read.
+    pub fn get(&mut self, name: &str) -> Result<Option<PrefixMark>, Error> {
+        self.scope.get(&key(name))
     }
 
     /// # Errors

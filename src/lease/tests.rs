@@ -29,7 +29,7 @@ fn token_s_names_are_told_from_those_of_leases() {
 
 #[test]
 fn a_prefix_covers_whole_segments_and_what_was_issued_before() {
-    let mark = PrefixMark { prefix: "db/creds/".into(), issued_until: Timestamp(10) };
+    let mark = PrefixMark::new("db/creds/".into(), Timestamp(10));
     for (path, issued, covers) in [
         ("db/creds/a", 10, true),
         ("db/creds", 10, true),
@@ -38,6 +38,6 @@ fn a_prefix_covers_whole_segments_and_what_was_issued_before() {
         ("db/credsx", 1, false),
         ("db", 1, false),
     ] {
-        assert_eq!(mark.covers(path, Timestamp(issued)), covers, "{path} {issued}");
+        assert_eq!(mark.covers("db_1", path, Timestamp(issued)), covers, "{path} {issued}");
     }
 }

@@ -306,7 +306,8 @@ pub(super) fn may_stand(
 
 fn is_being_revoked(txn: &mut Txn, request: &Request, issued: Timestamp) -> Result<bool, Error> {
     let marks = PrefixMarks::new(&mut txn.core()).all()?;
-    Ok(marks.iter().any(|mark| mark.covers(&request.path, issued)))
+    // It is of the path that its mount has now: former ones do not matter.
+    Ok(marks.iter().any(|mark| mark.covers("", &request.path, issued)))
 }
 
 /// The token whose end is to end the lease, and the time that a batch token leaves it.

@@ -180,16 +180,24 @@ impl Pipeline {
         }
         let mounts = self.internal(|txn| {
             txn.enter(place);
-            MountPlaces::new(&mut txn.core()).under(prefix)
+            let mut mounts = Vec::new();
+            for mount in MountPlaces::new(&mut txn.core()).under(prefix)? {
+                let mut prefixes =
+                    MountPlaces::new(&mut txn.core()).former_prefixes(&mount, prefix)?;
+                prefixes.push(prefix.to_owned());
+                mounts.push((mount, prefixes));
+            }
+            Ok(mounts)
         });
         let (mut ended, mut failed, mut first) = (0_u64, 0_u64, None);
-        for mount in mounts.await? {
+        for (mount, prefixes) in mounts.await? {
             let mut failed_here = 0;
             let mut after = None;
             loop {
                 let page = self.lease_page(place, State::Ending, &mount, after.as_deref()).await?;
                 let ids = page.names.iter().map(|file| of_name(file));
-                let ids = ids.filter(|id| id.starts_with(prefix)).collect();
+                let ids =
+                    ids.filter(|id| prefixes.iter().any(|prefix| id.starts_with(prefix))).collect();
                 for outcome in self.end_leases(place, &mount, ids, PARALLEL_OF_REQUEST).await {
                     match outcome? {
                         Ended::Yes => ended += 1,
@@ -205,7 +213,7 @@ impl Pipeline {
                 after = page.names.into_iter().next_back();
             }
             // Who repeats the request finds what failed before, and nothing left to end.
-            let (waiting, error) = self.waiting_below(place, &mount, prefix).await?;
+            let (waiting, error) = self.waiting_below(place, &mount, &prefixes).await?;
             failed += waiting.max(failed_here);
             first = first.or(error);
         }
@@ -223,7 +231,7 @@ impl Pipeline {
         &self,
         place: &str,
         mount: &str,
-        prefix: &str,
+        prefixes: &[String],
     ) -> Result<(u64, Option<String>), Error> {
         let (mut count, mut error) = (0, None);
         for state in [State::Waiting, State::Irrevocable] {
@@ -231,7 +239,7 @@ impl Pipeline {
             loop {
                 let page = self.lease_page(place, state, mount, after.as_deref()).await?;
                 let ids = page.names.iter().map(|file| of_name(file));
-                for id in ids.filter(|id| id.starts_with(prefix)) {
+                for id in ids.filter(|id| prefixes.iter().any(|prefix| id.starts_with(prefix))) {
                     count += 1;
                     if error.is_none() {
                         let read = self.internal(|txn| {

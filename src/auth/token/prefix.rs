@@ -24,7 +24,12 @@ pub fn mark_prefix(
 ) -> Result<(), Error> {
     let issued_until = core.now();
     let mut left = Vec::new();
+    let mut mark = PrefixMark::new(prefix.to_owned(), issued_until);
     for mount in MountPlaces::new(core).under(prefix)? {
+        let former = MountPlaces::new(core).former_prefixes(&mount, prefix)?;
+        if !former.is_empty() {
+            mark.former.insert(mount.clone(), former);
+        }
         // Taken from the end: what moves on while it is worked off is met again.
         left.push((State::Irrevocable, mount.clone()));
         left.push((State::Waiting, mount.clone()));
@@ -33,7 +38,6 @@ pub fn mark_prefix(
         }
         left.push((State::Live, mount));
     }
-    let mark = PrefixMark { prefix: prefix.to_owned(), issued_until };
     PrefixMarks::new(core).set(job, &mark)?;
     let (prefix, force) = (prefix.to_owned(), force == Force::Yes);
     let kind = JobKind::RevokePrefix { prefix, issued_until, force, left, after: None };
@@ -54,7 +58,8 @@ impl TokenStore<'_, '_> {
         else {
             return Ok(false);
         };
-        let mark = PrefixMark { prefix, issued_until };
+        let mark = PrefixMarks::new(self.scope).get(job)?;
+        let mark = mark.unwrap_or_else(|| PrefixMark::new(prefix, issued_until));
         let how = if force { Force::Yes } else { Force::No };
         let mut budget = Budget(STEP_RECORDS_MAX);
         while !budget.is_spent() {
@@ -83,7 +88,7 @@ impl TokenStore<'_, '_> {
                 after = None;
             }
         }
-        let PrefixMark { prefix, issued_until } = mark;
+        let PrefixMark { prefix, issued_until, .. } = mark;
         let kind = JobKind::RevokePrefix { prefix, issued_until, force, left, after };
         Job { kind }.file(job, self.scope)?;
         Ok(true)
@@ -104,7 +109,7 @@ impl TokenStore<'_, '_> {
             return Ok(true);
         };
         // By the path first: most that are looked at may be others.
-        if !mark.covers(path, mark.issued_until) {
+        if !mark.covers(mount, path, mark.issued_until) {
             return Ok(true);
         }
         let issued = |core: &mut Scope<'_>| -> Result<_, Error> {
@@ -114,11 +119,11 @@ impl TokenStore<'_, '_> {
             })
         };
         // What was issued later may be renewed or revoked meanwhile.
-        if self.scope.peek(issued)?.is_some_and(|issued| !mark.covers(path, issued)) {
+        if self.scope.peek(issued)?.is_some_and(|issued| !mark.covers(mount, path, issued)) {
             budget.spend(1);
             return Ok(true);
         }
-        if !issued(self.scope)?.is_some_and(|issued| mark.covers(path, issued)) {
+        if !issued(self.scope)?.is_some_and(|issued| mark.covers(mount, path, issued)) {
             return Ok(true);
         }
         if is_token_name(name) {

@@ -11,7 +11,7 @@ use crate::clock::Timestamp;
 use crate::expiry::{Expiry, Filing, minute_after};
 use crate::identity::IdentityStore;
 use crate::key::{cohort_at, split_cohort};
-use crate::lease::{LeaseStore, PrefixMark, PrefixMarks};
+use crate::lease::{LeaseStore, PrefixMarks};
 use crate::request::{Error, Params, TokenType};
 use crate::rng::Rng;
 use crate::secret::Secret;
@@ -170,8 +170,9 @@ impl<'s, 't> TokenStore<'s, 't> {
         // Usually there are none: one look at a directory.
         let marks = PrefixMarks::new(self.scope).all()?;
         let is_revoked = |entry: &TokenEntry| {
-            let covers = |mark: &Arc<PrefixMark>| mark.covers(&entry.path, entry.created);
-            entry.leased_by().is_some() && marks.iter().any(covers)
+            entry.leased_by().is_some_and(|mount| {
+                marks.iter().any(|mark| mark.covers(mount, &entry.path, entry.created))
+            })
         };
         if !entry.is_valid(now) || is_revoked(entry) || self.is_of_disabled_mount(entry)? {
             return Ok(false);

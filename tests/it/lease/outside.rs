@@ -86,7 +86,7 @@ fn an_act_stands_while_other_prefixes_are_revoked() {
         let pipeline = server.pipeline.clone();
         before_the_lease(&server, move |_| {
             let marked = pipeline.internal(|txn| {
-                let mark = PrefixMark { prefix: format!("{prefix}/"), issued_until: txn.now() };
+                let mark = PrefixMark::new(format!("{prefix}/"), txn.now());
                 PrefixMarks::new(&mut txn.core()).set("job", &mark)
             });
             marked.now_or_never().unwrap().unwrap();
@@ -101,7 +101,7 @@ fn an_act_stands_while_other_prefixes_are_revoked() {
 fn an_act_is_undone_that_finds_its_prefix_revoked_since_it_began() {
     let (server, backend) = server();
     core(&server, |core| {
-        let mark = PrefixMark { prefix: "db/".into(), issued_until: core.now() };
+        let mark = PrefixMark::new("db/".into(), core.now());
         PrefixMarks::new(core).set("job", &mark).unwrap();
     });
     assert!(matches!(server.read("db/creds/app"), Err(Error::Unavailable(_))));

@@ -403,3 +403,34 @@ fn the_body_names_no_other_lease_than_the_path() {
         assert!(matches!(outcome, Err(Error::BadRequest(_))), "{outcome:?}");
     }
 }
+
+#[test]
+fn a_prefix_reaches_what_its_mount_has_issued_at_a_former_path() {
+    let (server, backend, other) = server();
+    issue(&server, "db/made/app");
+    let spared = issue(&server, "db/made/web").id;
+    server.write("sys/remount", &json!({"from": "db", "to": "team/moved"})).unwrap();
+    server.write("sys/remount", &json!({"from": "other", "to": "db"})).unwrap();
+    let of_successor = issue(&server, "db/made/app").id;
+    for (prefix, left) in [("team/moved/made/app", 2), ("team", 1)] {
+        assert!(exists(&server, &spared));
+        server.write(&format!("sys/leases/revoke-prefix/{prefix}"), &json!({})).unwrap();
+        assert_eq!(backend.users().len() + other.users().len(), left, "{prefix}");
+    }
+    assert!(exists(&server, &of_successor));
+}
+
+#[test]
+fn a_prefix_ends_the_tokens_of_a_moved_method_at_once() {
+    let server = Server::new();
+    let password = json!({"password": "pw"});
+    server.write("sys/auth/old", &json!({"type": "userpass"})).unwrap();
+    server.write("auth/old/users/bob", &password).unwrap();
+    let token = server.write("auth/old/login/bob", &password).unwrap().auth.unwrap().client_token;
+    server.write("sys/remount", &json!({"from": "auth/old", "to": "auth/new"})).unwrap();
+    assert!(lives(&server, &token));
+    server.write("sys/leases/revoke-prefix/auth/new", &json!({"sync": false})).unwrap();
+    assert!(!lives(&server, &token));
+    crate::token::work_off(&server);
+    assert!(!lives(&server, &token));
+}
