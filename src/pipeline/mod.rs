@@ -304,6 +304,9 @@ impl Pipeline {
     ) -> Result<Reply, Error> {
         let target = target.ok_or_else(|| Error::NoRoute(request.path.clone()))?;
         wrap::refuse_of_node(request, target)?;
+        if known.caller.is_none() {
+            wrap::refuse_stranger(txn, request, target)?;
+        }
         if request.operation == Operation::Help {
             let help = target.mount.help(&target.path).ok_or(Error::UnsupportedPath)?;
             return Reply::bare(&serde_json::json!({ "help": help, "see_also": null }));

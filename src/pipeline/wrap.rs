@@ -8,7 +8,7 @@ use serde_json::Value;
 
 use super::Pipeline;
 use crate::auth::token::{TokenStore, Wrapped, home};
-use crate::framework::Needs;
+use crate::framework::{Found, Needs};
 use crate::mount::MountEntry;
 use crate::namespace::{self, Own};
 use crate::request::{Body, Error, Operation, Reply, Request, WrapInfo, envelope};
@@ -104,6 +104,25 @@ pub(super) fn refuse_of_node(request: &Request, target: &Target) -> Result<(), E
         return Ok(());
     }
     Err(Error::bad_request("the response of this path cannot be wrapped"))
+}
+
+/// A wrapped answer is stored for as long as was asked: not for someone who neither has a token nor logs in.
+pub(super) fn refuse_stranger(
+    txn: &mut Txn,
+    request: &Request,
+    target: &Target,
+) -> Result<(), Error> {
+    let is_stored = |found: Found| found.needs == Needs::Active && !found.login;
+    if request.wrap_ttl.is_none() || !target.found.is_some_and(is_stored) {
+        return Ok(());
+    }
+    let now = txn.now();
+    match &request.token {
+        Some(token) if TokenStore::new(&mut txn.core()).lookup(token, now)?.is_some() => Ok(()),
+        _ => {
+            Err(Error::bad_request("wrapping needs a token here: send one, or ask for no wrapping"))
+        }
+    }
 }
 
 /// What is said to a request that names a wrapping token which is none, before anyone asks

@@ -1,7 +1,10 @@
 //! What a policy forbids is forbidden however the request is written.
 
+use std::time::Duration;
+
 use serde_json::{Value, json};
-use strongroom::request::{Error, Operation};
+use strongroom::request::{Error, Operation, Request};
+use strongroom::secret::Secret;
 
 use crate::harness::{Server, data};
 use crate::token::{create, policy};
@@ -144,5 +147,24 @@ fn a_listing_keeps_to_its_rules_pagination_limit() {
         {
             assert_eq!(listed(json!({ "limit": limit })), keys, "{limit}");
         }
+    }
+}
+
+#[test]
+fn nothing_is_wrapped_for_a_stranger() {
+    let server = Server::new();
+    for (token, is_stored) in
+        [(None, false), (Some("unknown"), false), (Some(server.root.as_str()), true)]
+    {
+        let request = Request {
+            operation: Operation::Read,
+            path: "identity/oidc/.well-known/keys".into(),
+            token: token.map(|token| Secret::new(token.to_owned()).into()),
+            wrap_ttl: Some(Duration::from_secs(60)),
+            ..Request::default()
+        };
+        let before = server.entries();
+        let outcome = server.block_on(server.pipeline.handle(&request));
+        assert_eq!((outcome.is_ok(), server.entries() > before), (is_stored, is_stored));
     }
 }

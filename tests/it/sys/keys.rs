@@ -13,6 +13,7 @@ use strongroom::record::SystemKey;
 use strongroom::request::{Error, Operation, Request};
 use strongroom::rng::SystemRng;
 use strongroom::seal::{KeyringRecord, SealConfiguration, ShareSet, initialise};
+use strongroom::secret::Secret;
 use strongroom::txn::Txn;
 
 use crate::harness::{START, Server, data, line};
@@ -495,7 +496,8 @@ fn new_shares_in_a_wrapped_answer_end_no_old_ones() {
     for wrap_ttl in [None, Some(std::time::Duration::from_secs(300))] {
         let (server, old) = initialised(1, 1);
         let nonce = put(&server, "sys/rekey/init", &one())["nonce"].clone();
-        let request = Request { wrap_ttl, ..update("last", &old[0], &nonce) };
+        let token = Some(Secret::new(server.root.clone()).into());
+        let request = Request { wrap_ttl, token, ..update("last", &old[0], &nonce) };
         server.block_on(server.pipeline.handle(&request)).unwrap();
         server.keys.note_delivered("last", START);
         assert_eq!(ends(&server, after(60)), wrap_ttl.is_none());
