@@ -12,7 +12,7 @@ use super::store::{AuditStore, StoredDevice};
 use super::{AuditDevice, Record, Side};
 use crate::audit_log::Head;
 use crate::clock::{Clock, SystemClock};
-use crate::record::Leadership;
+use crate::record::{Leadership, Revision};
 use crate::request::{Error, Operation, Request};
 use crate::rng::{Rng, SystemRng};
 use crate::txn::Scope;
@@ -25,6 +25,8 @@ pub struct Broker {
     /// Not stored.
     fixed: RwLock<Vec<Arc<dyn AuditDevice>>>,
     table: RwLock<Arc<Table>>,
+    /// For a state that never had any.
+    none: Devices,
     /// Held while the table is made anew.
     making: Mutex<()>,
     /// The leadership in which the store was given what the configuration declares.
@@ -56,11 +58,11 @@ pub struct Counts {
 #[derive(Clone, Default)]
 pub struct Devices(Arc<Table>);
 
-/// The stored devices as of one generation.
+/// The stored devices as of one revision.
 #[derive(Default)]
 struct Table {
     /// `None`: nothing was read yet.
-    generation: Option<u64>,
+    revision: Option<Revision>,
     headers: Arc<Headers>,
     /// By path.
     devices: BTreeMap<String, (StoredDevice, Arc<Device>)>,
@@ -90,6 +92,7 @@ impl Broker {
             rules,
             fixed: RwLock::default(),
             table: RwLock::default(),
+            none: Devices::default(),
             making: Mutex::default(),
             declared_in: Mutex::default(),
             request_failures: AtomicU64::new(0),
@@ -180,20 +183,20 @@ impl Broker {
     /// Where the store cannot be read.
     pub fn open_stored(&self, core: &mut Scope<'_>) -> Result<Devices, Error> {
         let mut store = AuditStore::new(core);
-        let settings = store.settings()?;
-        let is_new = |table: &Table| table.generation.is_none_or(|at| at < settings.generation);
+        let Some(revision) = store.revision()? else { return Ok(self.none.clone()) };
+        let is_new = |table: &Table| table.revision.is_none_or(|at| at < revision);
         let table = self.table();
         if !is_new(&table) {
             return Ok(Devices(table));
         }
-        let stored = store.devices()?;
+        let (settings, stored) = (store.newest_settings()?, store.devices()?);
         let _making = self.making.lock().unwrap_or_else(PoisonError::into_inner);
         let old = self.table();
         if !is_new(&old) {
             return Ok(Devices(old));
         }
         let headers = Arc::new(settings.headers.clone());
-        let table = Arc::new(self.make(&old, stored, settings.generation, headers));
+        let table = Arc::new(self.make(&old, stored, revision, headers));
         *self.table.write().unwrap_or_else(PoisonError::into_inner) = table.clone();
         Ok(Devices(table))
     }
@@ -203,10 +206,10 @@ impl Broker {
         &self,
         old: &Table,
         stored: Vec<StoredDevice>,
-        generation: u64,
+        revision: Revision,
         headers: Arc<Headers>,
     ) -> Table {
-        let mut table = Table { generation: Some(generation), headers, ..Table::default() };
+        let mut table = Table { revision: Some(revision), headers, ..Table::default() };
         for stored in stored {
             let path = stored.path.clone();
             let open = old.devices.get(&path).filter(|(old, _)| {

@@ -9,6 +9,7 @@ use base64::engine::general_purpose::STANDARD;
 use serde::{Deserialize, Serialize};
 
 use super::hash::{Hasher, SALT_BYTES};
+use crate::record::Revision;
 use crate::request::Error;
 use crate::rng::Rng;
 use crate::text::as_name;
@@ -136,7 +137,19 @@ impl<'s, 't> AuditStore<'s, 't> {
         })
     }
 
-    pub(super) fn settings(&mut self) -> Result<Arc<Settings>, Error> {
+    /// Of the last change; `None` where there was none. Unlike the generation it rises with a restore too.
+    pub(super) fn revision(&mut self) -> Result<Option<Revision>, Error> {
+        // Noted: a request that a change overtakes runs again.
+        let settings = self.scope.get_shared::<Settings>(SETTINGS)?;
+        settings.map(|_| self.scope.peek_revision(SETTINGS)).transpose()
+    }
+
+    /// Not noted, and so no older than a [`Self::revision`] that was told before.
+    pub(super) fn newest_settings(&mut self) -> Result<Arc<Settings>, Error> {
+        Ok(self.scope.peek_shared::<Settings>(SETTINGS)?.unwrap_or_default())
+    }
+
+    fn settings(&mut self) -> Result<Arc<Settings>, Error> {
         Ok(self.scope.get_shared::<Settings>(SETTINGS)?.unwrap_or_default())
     }
 

@@ -99,3 +99,25 @@ fn repeated_request_is_not_refused_for_the_last_use_that_it_has_had_itself() {
     assert_eq!(server.audited(), ["read kv/a: allowed again", "replied again"]);
     assert!(matches!(server.block_on(reader.handle(&read(2))), Err(Error::Denied)), "another");
 }
+
+/// As on a standby that has missed a restore, and is sent the state.
+#[test]
+fn audit_follows_records_that_have_gone_back_in_time() {
+    let (server, folder) = (Server::new(), tempfile::tempdir().unwrap());
+    let file = folder.path().join("audit");
+    server.write("sys/audit/a", &json!({"type": "file", "options": {"file_path": file}})).unwrap();
+    let mut saved = Vec::new();
+    server.change("root/core/", |core| {
+        let device = format!("audit/{}", core.list("audit").unwrap()[0]);
+        for key in [device, "audit-settings".into()] {
+            saved.push((core.get_bytes(&key).unwrap().unwrap(), key));
+        }
+    });
+    server.delete("sys/audit/a").unwrap();
+    server.change("root/core/", |core| {
+        saved.into_iter().for_each(|(value, key)| core.put_bytes(&key, value).unwrap());
+    });
+    server.audit.step_out(true);
+    server.read("sys/mounts").unwrap();
+    assert!(std::fs::read_to_string(file).unwrap().contains("sys/mounts"));
+}
