@@ -192,6 +192,15 @@ impl Quotas {
         }
     }
 
+    /// By name, what each rate limit counts by: rate, interval and block interval.
+    pub fn rates(&self) -> BTreeMap<&str, (f64, u64, u64)> {
+        let by_path =
+            [&self.exact, &self.mounts, &self.namespaces].into_iter().flat_map(BTreeMap::values);
+        let globs = self.globs.iter().map(|(_, limit)| limit);
+        let all = by_path.chain(globs).chain(self.roles.values()).chain(&self.all);
+        all.map(|of| (of.name.as_str(), (of.rate, of.interval, of.block_interval))).collect()
+    }
+
     pub fn is_empty(&self) -> bool {
         self.roles.is_empty()
             && self.exact.is_empty()

@@ -158,9 +158,14 @@ impl Limiter {
             Some((at, quotas)) if at == revision => quotas,
             _ => {
                 let quotas = Arc::new(store.compile()?);
-                *self.lock_compiled() = Some((revision, quotas.clone()));
-                // Counted under other limits.
-                self.clients.lock().unwrap_or_else(PoisonError::into_inner).by_key.clear();
+                let old = self.lock_compiled().replace((revision, quotas.clone()));
+                let old = old.map(|(_, old)| old).unwrap_or_default();
+                let (old, new) = (old.rates(), quotas.rates());
+                // Only what was counted under another limit: a tenant changes quotas by moving a mount.
+                let mut clients = self.clients.lock().unwrap_or_else(PoisonError::into_inner);
+                clients.by_key.retain(|(name, _), _| {
+                    new.get(name.as_str()).is_some_and(|new| old.get(name.as_str()) == Some(new))
+                });
                 quotas
             }
         };

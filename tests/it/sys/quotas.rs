@@ -83,6 +83,7 @@ fn clients_are_told_where_they_stand_where_that_is_on() {
     assert!(server.read("kv/x").unwrap().headers.is_empty());
     let config = json!({"enable_rate_limit_response_headers": true});
     server.write("sys/quotas/config", &config).unwrap();
+    server.set_time(9);
     let told = server.read("kv/x").unwrap().headers;
     let told: Vec<(&str, &str)> =
         told.iter().map(|(name, value)| (name.as_str(), value.as_str())).collect();
@@ -183,4 +184,16 @@ fn quotas_that_make_no_sense_are_refused() {
         assert!(refused.starts_with("400 ") && refused.contains(expected), "{params}: {refused}");
     }
     assert_eq!(server.entries(), before);
+}
+
+#[test]
+fn a_client_stays_refused_when_another_quota_changes_or_the_mount_moves() {
+    let server = Server::new();
+    server.mount("kv/", "kv", &[]);
+    let quota = |path| json!({"rate": 1, "interval": "10s", "path": path});
+    server.write("sys/quotas/rate-limit/q", &quota("kv/")).unwrap();
+    assert_eq!(ask(&server, "kv/x", CLIENT), "ok");
+    server.write("sys/quotas/rate-limit/other", &quota("cubbyhole/")).unwrap();
+    server.write("sys/remount", &json!({"from": "kv", "to": "moved"})).unwrap();
+    assert_eq!(ask(&server, "moved/x", CLIENT), "wait 10");
 }
