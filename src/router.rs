@@ -1,6 +1,6 @@
 //! Which mount answers a path: the longest prefix wins, and mounts do not nest.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex, PoisonError};
 
 use crate::framework::{Found, Mount};
@@ -83,6 +83,14 @@ impl Router {
     pub fn close_all(&self) {
         self.lock_opened().clear();
         self.paths.lock().unwrap_or_else(PoisonError::into_inner).clear();
+    }
+
+    /// Closes the mounts of all namespaces but those at these places. Nobody asks for a deleted one's tables
+    /// again, so its connections to databases would stay.
+    pub fn close_all_but(&self, places: &[String]) {
+        let places: BTreeSet<&String> = places.iter().collect();
+        self.lock_opened().retain(|(home, _, _), _| places.contains(&place_of(home)));
+        self.lock_paths().retain(|(home, _), _| places.contains(&place_of(home)));
     }
 
     /// Who answers a path; the mount's record is noted in the transaction.

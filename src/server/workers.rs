@@ -123,6 +123,8 @@ async fn note_version(control: &Control, pipeline: &Pipeline) -> bool {
 #[derive(Default)]
 struct Turns {
     others: Vec<String>,
+    /// As they were when this round began.
+    all: Arc<Vec<String>>,
 }
 
 impl Turns {
@@ -131,7 +133,13 @@ impl Turns {
         let mut turn = vec![ROOT_PLACE.to_owned()];
         if self.others.is_empty() {
             match pipeline.internal(|txn| pipeline.namespaces.all(txn)).await {
-                Ok(places) => self.others = places.iter().skip(1).cloned().collect(),
+                Ok(places) => {
+                    if !Arc::ptr_eq(&places, &self.all) {
+                        pipeline.router.close_all_but(&places);
+                    }
+                    self.others = places.iter().skip(1).cloned().collect();
+                    self.all = places;
+                }
                 Err(error) => {
                     tracing::debug!(error = error.case(), "namespaces wait for their turn")
                 }

@@ -48,6 +48,20 @@ class Used(DevCase):
         wait_for("the user to be gone", lambda: name not in self.postgres.users())
         self.assertIsNone(self.postgres.try_ask("SELECT 1", name, password))
 
+    def test_a_deleted_namespace_keeps_no_connection(self):
+        self.postgres.ask("CREATE ROLE tenant LOGIN SUPERUSER PASSWORD 'pw'")
+        self.expect(self.server.write("sys/namespaces/t", {}), 200)
+        self.expect(self.server.write("t/sys/mounts/db", {"type": "database"}), 204)
+        connection = {**self.postgres.connection(), "username": "tenant", "password": "pw"}
+        self.expect(self.server.write("t/db/config/db", connection), 204)
+        role = {"db_name": "db", "creation_statements": Postgres.creation}
+        self.expect(self.server.write("t/db/roles/app", role), 204)
+        self.expect(self.server.read("t/db/creds/app"), 200)
+        sessions = "SELECT pid FROM pg_stat_activity WHERE usename = 'tenant'"
+        self.assertTrue(self.postgres.ask(sessions))
+        self.expect(self.server.send("DELETE", "sys/namespaces/t"), 200)
+        wait_for("its sessions to end", lambda: not self.postgres.ask(sessions))
+
     def test_bao_configures_static_roles_and_rotates_them(self):
         self.postgres.ask("CREATE ROLE app1 LOGIN PASSWORD 'old'")
         client = Client(bao_program(), self.server, self.folder)
