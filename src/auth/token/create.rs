@@ -316,14 +316,24 @@ fn set_lifetime(
             "root or sudo privileges required to create periodic token",
         ));
     }
-    if entry.token_type == TokenType::Service {
-        let (max, period) = role.map_or((0, 0), |role| (role.explicit_max_ttl, role.period));
+    let (max, period) = role.map_or((0, 0), |role| (role.explicit_max_ttl, role.period));
+    let mut batch_max = 0;
+    if entry.token_type == TokenType::Batch {
+        // Or whoever asks for this type would be rid of the role's limits.
+        if role.is_some_and(|role| role.num_uses > 0) {
+            return Err(Error::bad_request(
+                "the role limits uses, which batch tokens do not count: ask for a service token",
+            ));
+        }
+        batch_max = [max, period].into_iter().filter(|limit| *limit > 0).min().unwrap_or(0);
+    } else {
         entry.explicit_max_ttl =
             lesser("Explicit max TTL", input.explicit_max_ttl.unsigned(), max, warnings);
         entry.period = lesser("Period", input.period.unsigned(), period, warnings);
     }
     let terms = TtlTerms {
         requested: asked.unsigned(),
+        max: batch_max,
         explicit_max: entry.explicit_max_ttl,
         period: entry.period,
         ..TtlTerms::default()

@@ -292,3 +292,17 @@ fn role_is_the_paths_to_name_and_never_the_bodys() {
         assert!(!made.policies.contains(&"strong".to_owned()), "{path}: {:?}", made.policies);
     }
 }
+
+#[test]
+fn whoever_asks_for_a_batch_token_is_not_rid_of_the_roles_limits() {
+    let server = Server::new();
+    let batch_under = |limit: &str| {
+        let role = json!({ "allowed_policies": "a", limit: 60 });
+        server.write(&format!("auth/token/roles/{limit}"), &role).unwrap();
+        server.write(&format!("auth/token/create/{limit}"), &json!({"type": "batch", "ttl": "9h"}))
+    };
+    for limit in ["token_explicit_max_ttl", "token_period"] {
+        assert_eq!(auth(batch_under(limit).unwrap()).ttl.as_secs(), 60, "{limit}");
+    }
+    assert!(refusal(batch_under("token_num_uses")).contains("limits uses"));
+}
