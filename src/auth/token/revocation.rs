@@ -8,6 +8,7 @@ use serde::Deserialize;
 use super::store::{TokenEntry, TokenStore};
 use super::{Named, by_accessor, by_token, own};
 use crate::framework::{Call, NoParams, Route};
+use crate::namespace::Own;
 use crate::request::{Error, Reply, TokenType};
 use crate::secret::Secret;
 
@@ -56,6 +57,12 @@ async fn revoke_accessor(call: &mut Call<'_>, input: OfAccessor) -> Result<Reply
     let found = TokenStore::new(&mut call.storage).find_by_accessor(&input.accessor)?;
     if end_suspended(call, found)? {
         return Ok(Reply::default());
+    }
+    // Its token may well live: that is no success.
+    if let Some((_, id)) = input.accessor.rsplit_once('.')
+        && id != Own::of(&mut call.storage)?.id
+    {
+        return Err(Error::bad_request("the accessor is of another namespace: revoke it there"));
     }
     Ok(Reply::default().warn("No token found with this accessor"))
 }

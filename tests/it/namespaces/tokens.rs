@@ -196,7 +196,7 @@ fn accessors_are_their_namespaces() {
             assert_eq!(outcome.is_ok(), found, "{namespace} {path}");
         }
         if !found {
-            write(&server, namespace, "auth/token/revoke-accessor", &params).unwrap();
+            write(&server, namespace, "auth/token/revoke-accessor", &params).unwrap_err();
         }
     }
     assert!(read(&server, "a/", "auth/token/lookup-self", &made.client_token).is_ok());

@@ -199,3 +199,17 @@ fn cubbyhole_goes_with_its_token_however_much_is_in_it() {
         assert_eq!(records(&server), 0);
     }
 }
+
+#[test]
+fn the_accessor_of_another_namespace_is_not_taken_for_revoked() {
+    let server = Server::new();
+    crate::namespaces::make(&server, "a/");
+    let made = auth(server.write("a/auth/token/create", &json!({})).unwrap());
+    let named = json!({ "accessor": made.accessor });
+    assert!(
+        refusal(server.write("auth/token/revoke-accessor", &named)).contains("revoke it there")
+    );
+    for _ in 0..2 {
+        server.write("a/auth/token/revoke-accessor", &named).unwrap();
+    }
+}
