@@ -105,6 +105,7 @@ async fn make(
     let before = |error| (error, None);
     let role = find(call, name).map_err(before)?;
     let (connection, database) = Connection::open(call, &user.db_name).map_err(before)?;
+    connection.check_allowed(name).map_err(before)?;
     check(&role, &*database).map_err(before)?;
     let terms = TtlTerms { usual: role.default_ttl, max: role.max_ttl, ..TtlTerms::default() };
     let granted = call.ttl.grant(&terms, call.now, call.now).map_or(0, |granted| granted.ttl);
@@ -206,7 +207,9 @@ pub(super) async fn renew(
     let role = Role::find(call, &user.role)?.ok_or_else(|| {
         Error::Failed(format!("error during renew: could not find role with name {:?}", user.role))
     })?;
-    let (_, database) = Connection::open(call, &user.db_name)?;
+    let (connection, database) = Connection::open(call, &user.db_name)?;
+    // The statements are the role's as it is now.
+    connection.check_allowed(&user.role)?;
     let terms = TtlTerms {
         requested: lease.increment,
         usual: role.default_ttl,

@@ -114,6 +114,8 @@ pub(super) async fn settle(
         // The next that is due goes on with the same password.
         return skip(call, &name, role);
     }
+    // The password may be in force: it is kept, and tried again until the role is allowed.
+    Connection::get(call, &role.db_name)?.check_allowed(&name)?;
     if is_past_window(&role, call.now) {
         let (_, database) = Connection::open(call, &role.db_name)?;
         let login = database.login(&role.username, &pending).await.map_err(Failure::retried)?;
@@ -174,7 +176,8 @@ pub(super) async fn settle_due(
     if role.pending.is_none() && is_past_window(&role, call.now) {
         return skip(call, &name, role);
     }
-    if Connection::find(call, &role.db_name)?.is_none() {
+    let connection = Connection::find(call, &role.db_name)?;
+    if connection.is_none_or(|connection| connection.check_allowed(&name).is_err()) {
         return skip(call, &name, role);
     }
     begin(call, &name, role)?;

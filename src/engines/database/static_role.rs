@@ -222,13 +222,14 @@ pub(super) async fn write(call: &mut Call<'_, State>, input: Write) -> Result<Re
 
 /// As a write, of a role that is there.
 pub(super) async fn patch(call: &mut Call<'_, State>, input: Write) -> Result<Reply, Error> {
-    let role = StaticRole::find(call, &input.name)?.ok_or(Error::NotFound)?;
-    Connection::get(call, &role.db_name)?.check_allowed(&input.name)?;
+    StaticRole::find(call, &input.name)?.ok_or(Error::NotFound)?;
     change(call, input)
 }
 
 fn change(call: &mut Call<'_, State>, input: Write) -> Result<Reply, Error> {
     let (is_new, mut role) = wanted(call, &input)?;
+    // Of the connection that it is going to have: its statements run as that one's administrator.
+    Connection::get(call, &role.db_name)?.check_allowed(&input.name)?;
     if let Some(password) = input.password {
         if !is_new {
             return Err(Error::bad_request(

@@ -325,3 +325,12 @@ fn nothing_is_made_where_it_may_not_be() {
     }
     assert_eq!((server.entries() - entries, fake.acts()), (0, Vec::<String>::new()));
 }
+
+#[test]
+fn a_role_that_is_allowed_no_longer_renews_nothing() {
+    let (server, _) = server();
+    let lease = issue(&server, "database/creds/app");
+    server.write("database/config/db", &json!({ "allowed_roles": "other" })).unwrap();
+    let told = renew(&server, &lease.id, 0).unwrap_err().to_string();
+    assert!(told.contains("not an allowed role"), "{told}");
+}

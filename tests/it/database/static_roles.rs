@@ -3,6 +3,7 @@
 use super::*;
 use crate::harness::line;
 use crate::lease::leftovers;
+use strongroom::request::Operation;
 
 fn role(server: &Server, fake: &Fake, more: &Value) {
     fake.add("app1", "old");
@@ -234,4 +235,37 @@ fn what_cannot_be_is_refused_and_changes_nothing() {
     assert_eq!((fake.password("app1"), read(&server, "database/static-roles/s")), before);
     let rotated = line(server.write("database/rotate-role/none", &json!({})));
     assert_eq!(rotated, "400 no static role found for role name");
+}
+
+#[test]
+fn a_patch_takes_no_role_to_a_connection_that_is_closed_to_it() {
+    let (server, fake) = server();
+    role(&server, &fake, &json!({ "rotation_period": "1h" }));
+    let closed = json!({ "plugin_name": "fake", "connection_url": "fake://other" });
+    server.write("database/config/closed", &closed).unwrap();
+    let body = json!({ "db_name": "closed" });
+    let told = line(server.send(Operation::Patch, "database/static-roles/s", &body, &server.root));
+    assert!(told.contains("not an allowed role"), "{told}");
+}
+
+#[test]
+fn a_rotation_that_is_due_or_begun_waits_until_its_role_is_allowed_again() {
+    for mode in [Mode::Works, Mode::Loses] {
+        let (server, fake) = server();
+        role(&server, &fake, &json!({ "rotation_period": "1h" }));
+        fake.set(mode);
+        drop(server.write("database/rotate-role/s", &json!({})));
+        fake.set(Mode::Works);
+        let before = password(&server);
+        server.write("database/config/db", &json!({ "allowed_roles": "other" })).unwrap();
+        fake.acts();
+        server.set_time(3600);
+        work(&server);
+        assert_eq!(fake.acts(), Vec::<String>::new(), "{mode:?}");
+        connect(&server);
+        server.set_time(7200);
+        work(&server);
+        assert_ne!(password(&server), before, "{mode:?}");
+        assert_eq!(password(&server), fake.password("app1"), "{mode:?}");
+    }
 }
