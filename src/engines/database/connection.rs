@@ -1,9 +1,10 @@
 //! A configured connection, as it is stored, and the database that it opens.
 
 use std::collections::BTreeMap;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::{Arc, Mutex, PoisonError, Weak};
 
 use serde::{Deserialize, Serialize};
+use tokio::sync::OwnedMutexGuard;
 
 use super::plugin::{Builtin, Database, Details, Plugins};
 use super::username::{About, Template};
@@ -33,6 +34,8 @@ pub(super) struct Connection {
 pub struct State {
     plugins: Arc<dyn Plugins>,
     open: Mutex<BTreeMap<String, Opened>>,
+    /// Of the static roles that somebody is at.
+    turns: Mutex<BTreeMap<String, Weak<tokio::sync::Mutex<()>>>>,
     /// New users of whom it is known that nothing came: there is nothing to look for.
     pub(super) undone: Mutex<std::collections::BTreeSet<String>>,
 }
@@ -52,11 +55,24 @@ impl Default for State {
 impl State {
     /// With plugins of a test's own.
     pub fn with(plugins: Arc<dyn Plugins>) -> Self {
-        Self { plugins, open: Mutex::default(), undone: Mutex::default() }
+        Self { plugins, open: Mutex::default(), turns: Mutex::default(), undone: Mutex::default() }
     }
 
     pub(super) fn plugins(&self) -> &dyn Plugins {
         self.plugins.as_ref()
+    }
+
+    /// Held from before a static role is read until the database has answered. Several acts may
+    /// go on with one password, and a slow one must not send it after the next.
+    pub(super) async fn take_turn(&self, role: &str) -> OwnedMutexGuard<()> {
+        let turn = {
+            let mut turns = self.turns.lock().unwrap_or_else(PoisonError::into_inner);
+            turns.retain(|_, turn| turn.strong_count() > 0);
+            let turn = turns.get(role).and_then(Weak::upgrade).unwrap_or_default();
+            turns.insert(role.to_owned(), Arc::downgrade(&turn));
+            turn
+        };
+        turn.lock_owned().await
     }
 
     /// Its connections go once nobody uses them any more.

@@ -55,6 +55,7 @@ fn begin(call: &mut Call<'_, State>, name: &str, mut role: StaticRole) -> Result
 }
 
 pub(super) async fn rotate(call: &mut Call<'_, State>, input: Name) -> Result<Reply, Error> {
+    let _turn = call.state.take_turn(&input.name).await;
     let role = StaticRole::find(call, &input.name)?;
     let role = role.filter(|role| role.pending.is_some()).ok_or_else(|| {
         Error::Unavailable("the rotation was settled meanwhile: see static-creds".into())
@@ -68,7 +69,7 @@ pub(super) async fn rotate(call: &mut Call<'_, State>, input: Name) -> Result<Re
     Ok(Reply::default())
 }
 
-/// Gives the database the next password, and makes it the role's.
+/// Gives the database the next password, and makes it the role's: under [`State::take_turn`].
 pub(super) async fn apply(
     call: &mut Call<'_, State>,
     name: &str,
@@ -101,6 +102,7 @@ pub(super) async fn settle(
     if call.mount.tainted {
         return Ok(());
     }
+    let _turn = call.state.take_turn(&name).await;
     if creates {
         return settle_creation(call, &name, begun.since).await;
     }

@@ -207,6 +207,7 @@ pub(super) async fn prepare(call: &mut Call<'_, State>, input: Write) -> Result<
 pub(super) async fn write(call: &mut Call<'_, State>, input: Write) -> Result<Reply, Error> {
     let rotation: Rotation = call.intent()?;
     if rotation.creates {
+        let _turn = call.state.take_turn(&input.name).await;
         let role = call.storage.get::<StaticRole>(&new_key(&input.name))?;
         let role = role.ok_or_else(|| {
             Error::Unavailable("the static role was settled meanwhile: try again".into())

@@ -36,6 +36,8 @@ pub(crate) enum Mode {
     Loses,
     /// It is done later, when nobody waits any more.
     Late,
+    /// It is done once the mode is another.
+    Slow,
 }
 
 impl Fake {
@@ -89,6 +91,11 @@ impl Fake {
             Mode::Refuses => return Err(Failure::new(FailureKind::Refused, "syntax error")),
             Mode::Late => {
                 return Err(Failure::new(FailureKind::Unknown, "the connection was lost"));
+            }
+            Mode::Slow => {
+                while self.inner.lock().unwrap().mode == Mode::Slow {
+                    tokio::task::yield_now().await;
+                }
             }
             Mode::Works | Mode::Loses => {}
         }

@@ -3,6 +3,7 @@
 use super::*;
 use crate::harness::line;
 use crate::lease::leftovers;
+use futures_util::FutureExt as _;
 use strongroom::request::Operation;
 
 fn role(server: &Server, fake: &Fake, more: &Value) {
@@ -268,4 +269,26 @@ fn a_rotation_that_is_due_or_begun_waits_until_its_role_is_allowed_again() {
         assert_ne!(password(&server), before, "{mode:?}");
         assert_eq!(password(&server), fake.password("app1"), "{mode:?}");
     }
+}
+
+#[test]
+fn a_slow_rotation_does_not_set_its_password_after_a_later_one() {
+    let (server, fake) = server();
+    role(&server, &fake, &json!({ "rotation_period": "1h" }));
+    let start =
+        || server.start(Operation::Update, "database/rotate-role/s", &json!({}), &server.root);
+    fake.acts();
+    server.block_on(tokio::task::unconstrained(async {
+        let mut slow = Box::pin(start());
+        fake.set(Mode::Slow);
+        assert!((&mut slow).now_or_never().is_none());
+        assert_eq!(fake.acts(), ["set app1"]);
+        fake.set(Mode::Works);
+        // As far as they get: one would finish the same rotation, the other make the next.
+        for _ in 0..2 {
+            drop(start().now_or_never());
+        }
+        drop(slow.await);
+    }));
+    assert_eq!(password(&server), fake.password("app1"));
 }
