@@ -124,9 +124,12 @@ pub(super) async fn write(call: &mut Call<'_, State>, input: Write) -> Result<Re
     change(&mut connection, input)?;
     connection.details.shown.extend(own.clone());
     connection.details.own.extend(own);
-    // Else nobody could find out any more which of two passwords is in force there.
     if connection.pending.is_some() && before != place(&connection) {
-        return Err(Error::Unavailable(super::root::UNDER_WAY.into()));
+        if connection.is_rotating(call.now) {
+            return Err(Error::Unavailable(super::root::UNDER_WAY.into()));
+        }
+        // The old address may never answer again: both passwords go along.
+        connection.pending_is_of_elsewhere = true;
     }
     if connection.plugin_name.is_empty() {
         return Err(Error::bad_request("empty plugin name"));
@@ -284,7 +287,7 @@ pub(super) async fn read(call: &mut Call<'_, State>, input: Name) -> Result<Repl
 /// Its leases stay, and cannot be ended without it: as in Vault.
 pub(super) async fn delete(call: &mut Call<'_, State>, input: Name) -> Result<Reply, Error> {
     if let Some(connection) = Connection::find(call, &input.name)? {
-        if connection.pending.is_some() {
+        if connection.is_rotating(call.now) {
             return Err(Error::Unavailable(super::root::UNDER_WAY.into()));
         }
         call.storage.delete(&key(&input.name))?;

@@ -6,6 +6,7 @@ use std::sync::{Arc, Mutex, PoisonError, Weak};
 use serde::{Deserialize, Serialize};
 use tokio::sync::OwnedMutexGuard;
 
+use super::creds::MAY_BE_UNDER_WAY;
 use super::plugin::{Builtin, Database, Details, Plugins};
 use super::username::{About, Template};
 use super::{Password, names};
@@ -28,6 +29,11 @@ pub(super) struct Connection {
     /// The administrator's next password: which of the two is in force is not known, until the
     /// rotation that was begun has been finished.
     pub(super) pending: Option<Password>,
+    /// When the last rotation was begun: `pending` is that one's to settle.
+    pub(super) pending_since: Timestamp,
+    /// Address or administrator have changed since: that `pending` is refused here says nothing of
+    /// where it was sent.
+    pub(super) pending_is_of_elsewhere: bool,
 }
 
 /// What a mount keeps in memory: its databases, each with its connections.
@@ -155,6 +161,11 @@ impl Connection {
         let password_next = self.pending.clone().unwrap_or_default();
         let details = Details { password_next, ..self.details.clone() };
         state.plugins().open(&self.plugin_name, &details)
+    }
+
+    /// Whether the next password may still be on its way to the database.
+    pub(super) fn is_rotating(&self, now: Timestamp) -> bool {
+        self.pending.is_some() && now.since(self.pending_since) < MAY_BE_UNDER_WAY
     }
 
     /// As if the next password were in force already.

@@ -24,18 +24,24 @@ pub(super) struct Rotation {
 pub(super) async fn prepare(call: &mut Call<'_, State>, input: Name) -> Result<Intent, Error> {
     names::check(&input.name)?;
     let mut connection = Connection::clone(&*Connection::get(call, &input.name)?);
-    if connection.pending.is_some() {
+    if connection.is_rotating(call.now) {
         return Err(Error::Unavailable(UNDER_WAY.into()));
     }
     if connection.details.username.is_empty() {
         return Err(failed("unable to rotate root credentials: no username in configuration"));
     }
-    let password = generate(call, &connection.password_policy)?;
+    // One that may be in force is gone on with: another in its place would lose it.
+    let password = match connection.pending.take() {
+        Some(pending) => pending,
+        None => generate(call, &connection.password_policy)?,
+    };
     let (_, database) = Connection::open(call, &input.name)?;
     database
         .check_next(&password)
         .map_err(|error| failed(&format!("unable to rotate root credentials: {error}")))?;
     connection.pending = Some(password);
+    connection.pending_since = call.now;
+    connection.pending_is_of_elsewhere = false;
     connection.save(call, &input.name)?;
     Intent::of(&Rotation { connection: input.name })
 }
@@ -63,7 +69,7 @@ pub(super) async fn rotate(call: &mut Call<'_, State>, _: Name) -> Result<Reply,
     Ok(Reply::default())
 }
 
-/// What was begun is finished where the new password is in force, else forgotten.
+/// What was begun is finished where the new password is in force, and forgotten where it is sure not to be.
 pub(super) async fn settle(
     call: &mut Call<'_, State>,
     begun: Begun<Rotation>,
@@ -79,11 +85,18 @@ pub(super) async fn settle(
     let Some(next) = connection.pending.clone() else {
         return Ok(());
     };
+    // A later rotation has taken it over, and may be sending it.
+    if begun.since < connection.pending_since {
+        return Ok(());
+    }
     let (_, database) = Connection::open(call, &name)?;
     let details = &connection.details;
     let login = database.login(&details.username, &next).await.map_err(Failure::retried)?;
     if login == Login::Taken {
         return promote(call, &name, &connection);
+    }
+    if connection.pending_is_of_elsewhere {
+        return Ok(());
     }
     if login == Login::Unknown {
         return Err(Error::Unavailable("the database does not let its administrator in".into()));

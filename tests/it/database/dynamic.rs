@@ -334,3 +334,53 @@ fn a_role_that_is_allowed_no_longer_renews_nothing() {
     let told = renew(&server, &lease.id, 0).unwrap_err().to_string();
     assert!(told.contains("not an allowed role"), "{told}");
 }
+
+#[test]
+fn a_rotation_at_a_dead_address_holds_its_connection_for_a_minute() {
+    let address = json!({ "connection_url": "fake://other", "verify_connection": false });
+    for (operation, body) in [(Operation::Update, address), (Operation::Delete, json!({}))] {
+        let (server, fake) = server();
+        fake.set(Mode::Down);
+        server.write("database/rotate-root/db", &json!({})).unwrap_err();
+        for (second, is_free) in [(59, false), (60, true)] {
+            server.set_time(second);
+            work(&server);
+            let outcome = server.send(operation, "database/config/db", &body, &server.root);
+            assert_eq!(outcome.is_ok(), is_free, "{operation:?} {second}");
+        }
+    }
+}
+
+#[test]
+fn an_administrators_password_is_not_forgotten_because_another_address_refuses_it() {
+    let (server, fake) = server();
+    fake.set(Mode::Loses);
+    server.write("database/rotate-root/db", &json!({})).unwrap_err();
+    let set = fake.password("root");
+    fake.set(Mode::Works);
+    fake.add("root", "first");
+    server.set_time(60);
+    server.write("database/config/db", &json!({ "connection_url": "fake://other" })).unwrap();
+    work(&server);
+    assert_eq!(intents(&server), 0);
+    server.write("database/rotate-root/db", &json!({})).unwrap();
+    assert_eq!(fake.password("root"), set);
+}
+
+#[test]
+fn an_earlier_rotation_does_not_forget_the_password_that_a_later_one_has_sent() {
+    let (server, fake) = server();
+    fake.add("root", "first");
+    for (second, mode) in [(0, Mode::Down), (60, Mode::Late)] {
+        server.set_time(second);
+        fake.set(mode);
+        server.write("database/rotate-root/db", &json!({})).unwrap_err();
+    }
+    fake.set(Mode::Works);
+    work(&server);
+    fake.arrive();
+    server.set_time(200);
+    work(&server);
+    issue(&server, "database/creds/app");
+    assert_eq!(fake.opened().last(), Some(&fake.password("root")));
+}
