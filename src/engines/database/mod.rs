@@ -41,7 +41,7 @@ pub fn engine() -> Result<Engine<State>, Overlap> {
             .write(config::reload),
         Route::new("rotate-root/{name}", "Give the administrator a password nobody knows.")
             .write(root::rotate)
-            .intends("rotate_root", root::prepare),
+            .intends(ROTATE_ROOT, root::prepare),
         Route::new("roles", "List the roles.").list(role::list),
         Route::new("roles/{name}", "Read, write or delete a role.")
             .exists(role::exists)
@@ -71,7 +71,7 @@ pub fn engine() -> Result<Engine<State>, Overlap> {
     Ok(engine
         .secret(SecretKind::new(USER).renew(creds::renew).revoke(creds::revoke))
         .act("create_user", creds::settle)
-        .act("rotate_root", root::settle)
+        .act(ROTATE_ROOT, root::settle)
         .act(ROTATE, rotation::settle)
         .act(DUE, rotation::settle_due)
         .reaching_namespace())
@@ -79,6 +79,9 @@ pub fn engine() -> Result<Engine<State>, Overlap> {
 
 /// What is leased.
 const USER: &str = "user";
+
+/// The act that gives the administrator a password that is stored.
+const ROTATE_ROOT: &str = "rotate_root";
 
 /// The act that gives a static role's user a password that is stored.
 const ROTATE: &str = "rotate_static";

@@ -11,6 +11,7 @@ use super::connection::Connection;
 use super::creds::MAY_BE_UNDER_WAY;
 use super::password::generate;
 use super::plugin::{Failure, Login};
+use super::rotation::has_left;
 use super::{State, names};
 use crate::framework::{Begun, Call, Intent};
 use crate::request::{Error, Reply};
@@ -18,7 +19,7 @@ use crate::telemetry::watched;
 
 #[derive(Deserialize, Serialize)]
 pub(super) struct Rotation {
-    connection: String,
+    pub(super) connection: String,
 }
 
 pub(super) async fn prepare(call: &mut Call<'_, State>, input: Name) -> Result<Intent, Error> {
@@ -75,7 +76,7 @@ pub(super) async fn settle(
     begun: Begun<Rotation>,
 ) -> Result<(), Error> {
     // What ends the mount's last leases tries both passwords.
-    if call.mount.tainted {
+    if has_left(call)? {
         return Ok(());
     }
     let name = begun.intent.connection;

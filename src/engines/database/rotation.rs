@@ -7,7 +7,6 @@
 
 use metrics::{counter, histogram};
 use serde::{Deserialize, Serialize};
-use serde_json::{Map, json};
 
 use super::connection::Connection;
 use super::creds::MAY_BE_UNDER_WAY;
@@ -15,13 +14,13 @@ use super::password::generate;
 use super::plugin::{Failure, FailureKind, Login};
 use super::role::{Name, supported};
 use super::static_role::{StaticRole, new_key};
-use super::{DUE, EXPIRY_KIND, ROTATE, State};
+use super::{DUE, EXPIRY_KIND, ROTATE, ROTATE_ROOT, State, connection, root, static_role};
 use crate::clock::Timestamp;
 use crate::expiry::{Expiry, Filing, Outcome};
 use crate::framework::{Begun, Call, Intent, Timer};
 use crate::lease::{IntentStore, StoredIntent};
 use crate::mount::MountEntry;
-use crate::request::{Error, Params, Reply};
+use crate::request::{Error, Reply};
 use crate::rng::Rng;
 use crate::secret::Secret;
 use crate::telemetry::watched;
@@ -98,8 +97,8 @@ pub(super) async fn settle(
     begun: Begun<Rotation>,
 ) -> Result<(), Error> {
     let Rotation { role: name, creates } = begun.intent;
-    // Nobody could read the password any more.
-    if call.mount.tainted {
+    // Nobody could read the password any more; or it is gone on with where the mount arrives.
+    if has_left(call)? {
         return Ok(());
     }
     let _turn = call.state.take_turn(&name).await;
@@ -168,11 +167,14 @@ pub(super) async fn settle_due(
     call: &mut Call<'_, State>,
     begun: Begun<Rotation>,
 ) -> Result<(), Error> {
+    if has_left(call)? {
+        return Ok(());
+    }
     let name = begun.intent.role;
     let Some(role) = StaticRole::find(call, &name)? else {
         return Ok(());
     };
-    if role.next > call.now || call.mount.tainted {
+    if role.next > call.now {
         return Ok(());
     }
     if role.pending.is_none() && is_past_window(&role, call.now) {
@@ -185,9 +187,26 @@ pub(super) async fn settle_due(
     begin(call, &name, role)?;
     let (mount, now) = (call.mount.accessor.clone(), call.now);
     call.storage.beside("core/", |core| {
-        let stored = left(ROTATE, &name, now);
+        let stored = left(ROTATE, &Rotation { role: name.clone(), creates: false }, now)?;
         IntentStore::new(core).put(&mount, &format!("{ROTATE}-{name}"), &stored)
     })
+}
+
+/// Whether the mount was disabled, or is moving to another namespace.
+///
+/// # Errors
+/// Where it is arriving from one: its acts wait until all its records are here.
+pub(super) fn has_left(call: &mut Call<'_, State>) -> Result<bool, Error> {
+    let mount = call.mount;
+    if !mount.tainted {
+        return Ok(false);
+    }
+    let key = mount.table.key_in_core(&mount.path);
+    let here = call.storage.beside("core/", |core| core.get::<MountEntry>(&key))?;
+    if here.is_some_and(|here| here.uuid == mount.uuid) {
+        return Err(Error::Unavailable("the mount has not arrived yet".into()));
+    }
+    Ok(true)
 }
 
 fn is_past_window(role: &StaticRole, now: Timestamp) -> bool {
@@ -203,17 +222,15 @@ fn skip(call: &mut Call<'_, State>, name: &str, mut role: StaticRole) -> Result<
 }
 
 /// An act that nobody is at, to be settled at once.
-fn left(act: &str, role: &str, now: Timestamp) -> StoredIntent {
-    let intent: Params =
-        Map::from_iter([("role".into(), json!(role)), ("creates".into(), json!(false))]);
-    StoredIntent {
+fn left(act: &str, intent: &impl Serialize, now: Timestamp) -> Result<StoredIntent, Error> {
+    Ok(StoredIntent {
         act: act.to_owned(),
-        intent,
+        intent: Intent::of(intent)?.0,
         since: now,
         settle_after: now,
         given_up: true,
         ..StoredIntent::default()
-    }
+    })
 }
 
 pub(super) fn file_next(
@@ -232,18 +249,36 @@ fn filing(mount: &MountEntry, role: &str) -> String {
 /// Static roles get new passwords by themselves.
 pub const TIMER: Timer = Timer { prefix: EXPIRY_KIND, fall_due, file_again };
 
+/// Intents stay behind in the old namespace: a password that is pending gets a new one.
 fn file_again(
     core: &mut Scope<'_>,
     mount: &MountEntry,
     path: &str,
     value: &Secret<Vec<u8>>,
 ) -> Result<(), Error> {
-    let Some(name) = super::static_role::of_key(path) else {
+    let damaged = |error| Error::damaged(&error);
+    let intent = match path.split_once('/') {
+        Some((connection::DIRECTORY, name)) => {
+            let connection: Connection = serde_json::from_slice(value.expose()).map_err(damaged)?;
+            let rotation = root::Rotation { connection: name.to_owned() };
+            let since = core.now().max(connection.pending_since);
+            connection.pending.map(|_| left(ROTATE_ROOT, &rotation, since))
+        }
+        Some((directory @ (static_role::DIRECTORY | static_role::NEW), name)) => {
+            let role: StaticRole = serde_json::from_slice(value.expose()).map_err(damaged)?;
+            let creates = directory == static_role::NEW;
+            if !creates {
+                file_at(core, mount, name, role.next)?;
+            }
+            let rotation = Rotation { role: name.to_owned(), creates };
+            role.pending.map(|_| left(ROTATE, &rotation, core.now()))
+        }
+        _ => None,
+    };
+    let Some(intent) = intent.transpose()? else {
         return Ok(());
     };
-    let role: StaticRole =
-        serde_json::from_slice(value.expose()).map_err(|error| Error::damaged(&error))?;
-    file_at(core, mount, name, role.next)
+    IntentStore::new(core).put(&mount.accessor, &path.replace('/', "."), &intent)
 }
 
 fn file_at(
@@ -267,7 +302,7 @@ fn fall_due(
         return Err(Error::internal(format!("a filing is no {EXPIRY_KIND}MOUNT.ACCESSOR.ROLE")));
     };
     let role = namespace.narrow(&format!("logical/{mount}/"), |scope| {
-        scope.get::<StaticRole>(&super::static_role::key(name))
+        scope.get::<StaticRole>(&static_role::key(name))
     })?;
     let Some(role) = role else {
         return Ok(Outcome::Ended);
@@ -279,7 +314,8 @@ fn fall_due(
         let mut intents = IntentStore::new(core);
         let id = format!("{DUE}-{name}");
         if intents.get(accessor, &id)?.is_none() {
-            intents.put(accessor, &id, &left(DUE, name, now))?;
+            let rotation = Rotation { role: name.to_owned(), creates: false };
+            intents.put(accessor, &id, &left(DUE, &rotation, now)?)?;
         }
         Ok(Outcome::Ended)
     })

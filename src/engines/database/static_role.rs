@@ -299,17 +299,14 @@ pub(super) fn key(name: &str) -> String {
     format!("{DIRECTORY}/{name}")
 }
 
-/// The name, where this is what [`key`] made.
-pub(super) fn of_key(key: &str) -> Option<&str> {
-    key.strip_prefix(DIRECTORY)?.strip_prefix('/')
-}
-
 /// What is being made.
 pub(super) fn new_key(name: &str) -> String {
-    format!("static-role-new/{name}")
+    format!("{NEW}/{name}")
 }
 
-const DIRECTORY: &str = "static-role";
+pub(super) const DIRECTORY: &str = "static-role";
+
+pub(super) const NEW: &str = "static-role-new";
 
 const PERIOD_SECONDS_MIN: u64 = 5;
 

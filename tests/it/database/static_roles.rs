@@ -292,3 +292,29 @@ fn a_slow_rotation_does_not_set_its_password_after_a_later_one() {
     }));
     assert_eq!(password(&server), fake.password("app1"));
 }
+
+#[test]
+fn rotations_that_were_begun_are_finished_in_the_namespace_that_their_mount_moves_to() {
+    let (server, fake) = server();
+    role(&server, &fake, &json!({ "rotation_period": "1h" }));
+    fake.add("app2", "old");
+    fake.set(Mode::Loses);
+    let new = json!({ "db_name": "db", "username": "app2", "rotation_period": "1h" });
+    server.write("database/static-roles/t", &new).unwrap_err();
+    server.write("database/rotate-role/s", &json!({})).unwrap_err();
+    server.write("database/rotate-root/db", &json!({})).unwrap_err();
+    fake.set(Mode::Works);
+    server.write("sys/namespaces/n", &json!({})).unwrap();
+    server.write("sys/remount", &json!({ "from": "database", "to": "n/database" })).unwrap();
+    for minute in 0..5 {
+        server.set_time(minute * 60);
+        crate::namespaces::work(&server);
+        work(&server);
+    }
+    for (name, user) in [("s", "app1"), ("t", "app2")] {
+        let told = read(&server, &format!("n/database/static-creds/{name}"));
+        assert_eq!(told["password"], fake.password(user), "{name}");
+    }
+    server.read("n/database/creds/app").unwrap();
+    assert_eq!(fake.opened().last(), Some(&fake.password("root")));
+}

@@ -50,7 +50,7 @@ fn create(server: &Server, namespace: &str, params: &Value, token: &str) -> Resu
 }
 
 /// What the workers do in every namespace, until there is nothing left that can be done now.
-fn work(server: &Server) {
+pub(crate) fn work(server: &Server) {
     let pipeline = server.pipeline.clone();
     server.block_on(async {
         for _ in 0..3 {
