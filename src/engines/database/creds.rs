@@ -182,9 +182,14 @@ async fn remove(
     user: &User,
     rollback: &[String],
 ) -> Result<Removed, Error> {
-    let (_, database) = Connection::open(call, &user.db_name)?;
-    let old =
-        OldUser { username: &user.username, rollback, revocation: &user.revocation_statements };
+    let (connection, database) = Connection::open(call, &user.db_name)?;
+    // Statements that were corrected reach the users that are there, while the role has a say here.
+    let role = Role::find(call, &user.role)?.filter(|role| {
+        role.db_name == user.db_name && connection.check_allowed(&user.role).is_ok()
+    });
+    let revocation =
+        role.as_ref().map_or(&user.revocation_statements, |role| &role.revocation_statements);
+    let old = OldUser { username: &user.username, rollback, revocation };
     watched(
         histogram!("database.DeleteUser"),
         counter!("database.DeleteUser.error"),

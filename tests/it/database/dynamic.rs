@@ -384,3 +384,22 @@ fn an_earlier_rotation_does_not_forget_the_password_that_a_later_one_has_sent() 
     issue(&server, "database/creds/app");
     assert_eq!(fake.opened().last(), Some(&fake.password("root")));
 }
+
+#[test]
+fn a_user_goes_by_the_newest_statements_while_its_role_has_a_say_in_its_database() {
+    for (operation, path, body, expected) in [
+        (Operation::Update, "roles/app", json!({}), "remove NEW"),
+        (Operation::Update, "roles/app", json!({ "db_name": "other" }), "remove OLD"),
+        (Operation::Update, "config/db", json!({ "allowed_roles": "other" }), "remove OLD"),
+        (Operation::Delete, "roles/app", json!({}), "remove OLD"),
+    ] {
+        let (server, fake) = server();
+        server.write("database/roles/app", &json!({ "revocation_statements": "OLD" })).unwrap();
+        let lease = issue(&server, "database/creds/app");
+        server.write("database/roles/app", &json!({ "revocation_statements": "NEW" })).unwrap();
+        server.send(operation, &format!("database/{path}"), &body, &server.root).unwrap();
+        fake.acts();
+        revoke(&server, &lease.id).unwrap();
+        assert_eq!(fake.acts(), [expected], "{operation:?} {path} {body}");
+    }
+}

@@ -175,7 +175,8 @@ impl Database for Open {
     fn remove<'a>(&'a self, user: &'a OldUser<'a>) -> BoxFuture<'a, Result<Removed, Failure>> {
         Box::pin(async move {
             let was_there = self.fake.users().contains(&user.username.to_owned());
-            self.fake.act("remove", |users| drop(users.remove(user.username))).await?;
+            let what = format!("remove {}", user.revocation.concat());
+            self.fake.act(what.trim_end(), |users| drop(users.remove(user.username))).await?;
             Ok(if was_there { Removed::Now } else { Removed::Before })
         })
     }
