@@ -509,15 +509,28 @@ impl Imported {
         Ok(())
     }
 
-    /// The first issuer with a key becomes the default, where there is none.
+    /// The first issuer with a key becomes the default, where there is none. Where the default
+    /// follows the latest, that is a new one with a key, and not one above it in its chain.
     fn reply(self, call: &mut Call<'_>) -> Result<Reply, Error> {
+        let mut new = Vec::new();
         for id in self.mapping.keys() {
             let issuer = issuer::get(call, id)?;
             if issuer.key_id.is_empty() {
                 continue;
             }
-            issuer::add(call, &issuer)?;
+            if issuer::defaults(call)?.issuer.is_empty() {
+                issuer::add(call, &issuer)?;
+            }
             list::sign(call, &issuer, None, Timestamp::ZERO)?;
+            if self.issuers.contains(id) {
+                new.push((issuer.facts()?, issuer));
+            }
+        }
+        let is_above = |one: &Facts| {
+            new.iter().any(|(other, _)| !other.is_self_issued() && other.issuer == one.subject)
+        };
+        if let Some((_, latest)) = new.iter().rfind(|(facts, _)| !is_above(facts)) {
+            issuer::add(call, latest)?;
         }
         let mut data = Map::new();
         let mut add = |name: &str, ids: Vec<String>| {

@@ -235,3 +235,41 @@ fn request_that_is_none_is_refused_as_ocsp_does() {
     let outcome = server.write("pki/config/crl", &json!({"ocsp_expiry": "soon"}));
     assert!(matches!(outcome, Err(Error::BadRequest(_))), "{outcome:?}");
 }
+
+/// A root and an intermediate below it that were made elsewhere, each in PEM with its key.
+fn pair(name: &str, serials: [u64; 2]) -> [String; 2] {
+    let made = |name: &str, serial: u64| {
+        let mut params = rcgen::CertificateParams::default();
+        params.distinguished_name.push(rcgen::DnType::CommonName, name);
+        params.is_ca = rcgen::IsCa::Ca(rcgen::BasicConstraints::Unconstrained);
+        params.serial_number = Some(serial.into());
+        (params, rcgen::KeyPair::generate().unwrap())
+    };
+    let ((root, root_key), (below, key)) = (made(name, serials[0]), made("below", serials[1]));
+    let below = below.signed_by(&key, &rcgen::Issuer::from_params(&root, &root_key)).unwrap();
+    [
+        root.self_signed(&root_key).unwrap().pem() + &root_key.serialize_pem(),
+        below.pem() + &key.serialize_pem(),
+    ]
+}
+
+/// The id of the first issuer that is new.
+fn import(server: &Server, bundle: &str) -> String {
+    let told = write(server, "issuers/import/bundle", &json!({"pem_bundle": bundle}));
+    told["imported_issuers"][0].as_str().unwrap_or_default().to_owned()
+}
+
+#[test]
+fn the_default_follows_an_imported_intermediate_and_not_its_chain() {
+    let server = server();
+    let (known, new) = (pair("known", [1, 2]), pair("new", [3, 4]));
+    let follows =
+        json!({"default": import(&server, &known[0]), "default_follows_latest_issuer": true});
+    write(&server, "config/issuers", &follows);
+    for (case, [root, below]) in [("known root", known), ("new root", new)] {
+        let below = import(&server, &(below + &root));
+        assert_eq!(read(&server, "config/issuers")["default"], below, "{case}");
+        import(&server, &root);
+        assert_eq!(read(&server, "config/issuers")["default"], below, "{case}, once more");
+    }
+}
