@@ -12,7 +12,7 @@ use super::der::{self, Extension, GeneralName};
 use super::issuer::{self, Facts, Issuer, Signer, StoredKey};
 use super::key::{Kind, Manner, PrivateKey, key_identifier};
 use super::sans::{self, Request};
-use super::{list, urls, usage};
+use super::{crl, list, urls, usage};
 use crate::clock::Timestamp;
 use crate::framework::{Call, Seconds};
 use crate::request::{Error, Reply};
@@ -459,6 +459,14 @@ fn take_in(call: &mut Call<'_>, input: &Import, keys_too: bool) -> Result<Reply,
     }
     for (der, facts) in &certificates {
         report.issuer(call, der, facts)?;
+    }
+    let all = issuer::all(call)?;
+    let new: Vec<_> = all.iter().filter(|one| report.issuers.contains(&one.id)).cloned().collect();
+    for one in all {
+        // A root that is imported anew with the same key does not list its former self unasked.
+        if !one.facts()?.is_self_issued() {
+            crl::enter_issuer(call, &one, &new)?;
+        }
     }
     report.reply(call)
 }

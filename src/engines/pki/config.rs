@@ -269,31 +269,24 @@ fn shown(call: &mut Call<'_>, of: &Issuer) -> Result<Reply, Error> {
 }
 
 /// It issues nothing any more, which cannot be undone; its lists are signed on. Where whoever
-/// signed its certificate is here, it stands in their list.
+/// signed its certificate is here, or is imported later, it stands in their list.
 pub(super) async fn revoke_issuer(call: &mut Call<'_>, input: IssuerRef) -> Result<Reply, Error> {
     let found = issuer::get(call, &input.issuer_ref)?;
-    if found.revoked_at.is_some() {
-        return shown(call, &found);
+    let revoked =
+        Issuer { revoked_at: found.revoked_at.or(Some(call.now)), ..Issuer::clone(&found) };
+    if found.revoked_at.is_none() {
+        issuer::save(call, &revoked)?;
     }
-    let revoked = Issuer { revoked_at: Some(call.now), ..Issuer::clone(&found) };
-    issuer::save(call, &revoked)?;
-    let (der, facts) = (found.der()?, found.facts()?);
-    let is_above = |other: &Issuer| {
-        let facts_of_other = other.facts()?;
-        Ok(facts_of_other.serial != facts.serial && issuer::is_signed_by(&der, &facts_of_other))
-    };
-    let mut has_above = false;
-    for other in issuer::all(call)? {
-        has_above |= is_above(&other)?;
-    }
-    let reply = shown(call, &revoked)?;
-    if !has_above {
+    let (reply, others) = (shown(call, &revoked)?, issuer::all(call)?);
+    let Some(in_list) = crl::enter_issuer(call, &revoked, &others)? else {
+        if found.revoked_at.is_some() {
+            return Ok(reply);
+        }
         return Ok(reply.warn(
             "This issuer's certificate was signed by no other issuer of this mount: whoever trusts \
              it must be told otherwise that it was revoked",
         ));
-    }
-    let in_list = crl::revoke_one(call, &facts.serial, &der)?;
+    };
     Ok(Reply { warnings: in_list.warnings, ..reply })
 }
 

@@ -1,5 +1,7 @@
 //! Revocation.
 
+use std::sync::Arc;
+
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD as BASE64;
 use schemars::JsonSchema;
@@ -7,7 +9,7 @@ use serde::{Deserialize, Serialize};
 use serde_json::Map;
 
 use super::certificate::{self, CERTIFICATES, Stored, colons, hyphens, parse_serial};
-use super::issuer::{self, Facts};
+use super::issuer::{self, Facts, Issuer};
 use super::key::PrivateKey;
 use super::list::Entry;
 use super::{config, list};
@@ -95,7 +97,7 @@ fn chosen(call: &mut Call<'_>, input: &Revoke) -> Result<(Vec<u8>, Vec<u8>), Err
             let (serial, der) = read.ok_or_else(|| {
                 Error::bad_request("certificate holds no certificate in PEM: send its contents")
             })?;
-            // Revocations are kept by serial number: the other would pass for revoked, and never get into its list.
+            // Revocations are kept by serial number: the other would pass for revoked.
             let stored: Option<Stored> = call.storage.get(&path(CERTIFICATES, &serial))?;
             if stored.is_some_and(|stored| stored.certificate != BASE64.encode(&der)) {
                 return Err(Error::BadRequest(format!(
@@ -108,11 +110,9 @@ fn chosen(call: &mut Call<'_>, input: &Revoke) -> Result<(Vec<u8>, Vec<u8>), Err
     }
 }
 
-pub(super) fn revoke_one(call: &mut Call<'_>, serial: &[u8], der: &[u8]) -> Result<Reply, Error> {
+fn revoke_one(call: &mut Call<'_>, serial: &[u8], der: &[u8]) -> Result<Reply, Error> {
     let facts = Facts::of(der).ok_or_else(|| Error::internal("a certificate cannot be read"))?;
-    if let Some(revoked) = call.storage.get::<Revoked>(&path(REVOKED, serial))? {
-        return Ok(told(revoked.at));
-    }
+    let known = find(call, serial)?.map(|known| told(known.at));
     let is_stored = call.storage.exists(&path(CERTIFICATES, serial))?;
     // It may have been deleted because others have its key: what they sign counts for nothing.
     let former = if is_stored { issuer::former(call)? } else { Vec::new() };
@@ -121,37 +121,78 @@ pub(super) fn revoke_one(call: &mut Call<'_>, serial: &[u8], der: &[u8]) -> Resu
         let of_issuer = one.facts()?;
         if issuer::is_signed_by(der, &of_issuer) {
             if of_issuer.serial == facts.serial {
-                return Err(Error::BadRequest(format!(
-                    "adding issuer (id: {}) to its own CRL is not allowed",
-                    one.id
-                )));
+                return known.ok_or_else(|| {
+                    Error::BadRequest(format!(
+                        "adding issuer (id: {}) to its own CRL is not allowed",
+                        one.id
+                    ))
+                });
             }
             found = Some(one);
             break;
         }
     }
     let Some(by) = found else {
-        return Err(Error::bad_request("the certificate was signed by no issuer of this mount"));
+        return known.ok_or_else(|| {
+            Error::bad_request("the certificate was signed by no issuer of this mount")
+        });
     };
-    if facts.not_after <= call.now && !config::crl(call)?.allow_expired_cert_revocation {
+    enter(call, &by, der, call.now)
+}
+
+/// Puts an issuer that was revoked into the list of whoever signed it. `None` where it was not
+/// revoked, or that is none of `others`.
+pub(super) fn enter_issuer(
+    call: &mut Call<'_>,
+    one: &Issuer,
+    others: &[Arc<Issuer>],
+) -> Result<Option<Reply>, Error> {
+    let Some(at) = one.revoked_at else {
+        return Ok(None);
+    };
+    let (der, facts) = (one.der()?, one.facts()?);
+    for other in others {
+        let of_other = other.facts()?;
+        let is_itself = of_other.serial == facts.serial && of_other.subject == facts.subject;
+        if !is_itself && issuer::is_signed_by(&der, &of_other) {
+            return enter(call, other, &der, at).map(Some);
+        }
+    }
+    Ok(None)
+}
+
+fn enter(call: &mut Call<'_>, by: &Issuer, der: &[u8], at: Timestamp) -> Result<Reply, Error> {
+    let facts = Facts::of(der).ok_or_else(|| Error::internal("a certificate cannot be read"))?;
+    let serial = &facts.serial;
+    let is_over = facts.not_after <= call.now && !config::crl(call)?.allow_expired_cert_revocation;
+    let known = find(call, serial)?;
+    // Imported authorities may have given out the same number: then only the list can tell.
+    if let Some(known) = &known
+        && (is_over || known.issuer_id == by.id || list::names(call, by, serial)?)
+    {
+        return Ok(told(known.at));
+    }
+    if is_over {
         return Ok(Reply::default().warn(format!(
             "certificate with serial {} already expired; refusing to add to CRL",
             colons(serial)
         )));
     }
-    if !is_stored {
+    if !call.storage.exists(&path(CERTIFICATES, serial))? {
         certificate::stored(call, serial, der)?;
     }
-    let revoked = Revoked { at: call.now, issuer_id: by.id.clone(), not_after: facts.not_after };
+    // One record stands for all of this number, until the last is over.
+    let not_after = known.map_or(facts.not_after, |known| known.not_after.max(facts.not_after));
+    let revoked = Revoked { at, issuer_id: by.id.clone(), not_after };
     call.storage.put(&path(REVOKED, serial), &revoked)?;
-    let entry = Entry::new(serial, call.now, facts.not_after);
-    list::sign(call, &by, Some(entry), Timestamp::ZERO)?;
+    let entry = Entry::new(serial, at, facts.not_after);
+    list::sign(call, by, Some(entry), Timestamp::ZERO)?;
     if by.key_id.is_empty() {
-        return Ok(told(call.now).warn(
+        return Ok(told(at).warn(
             "no CRL names the certificate until its issuer and the key of that are imported",
         ));
     }
-    Ok(told(call.now))
+    Ok(told(at))
 }
 
 fn told(at: Timestamp) -> Reply {

@@ -13,6 +13,8 @@ use std::sync::Arc;
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD as BASE64;
 use serde::{Deserialize, Serialize};
+use x509_parser::prelude::FromDer as _;
+use x509_parser::revocation_list::RevokedCertificate;
 
 use super::issuer::{self, Facts, Issuer};
 use super::key::Manner;
@@ -173,6 +175,25 @@ fn pieces(call: &mut Call<'_>, id: &str, head: &Head) -> Result<Vec<(u64, Arc<Pi
         pieces.push((*number, piece));
     }
     Ok(pieces)
+}
+
+/// Whether an issuer's list has an entry of this serial number.
+///
+/// # Errors
+/// Where the store cannot be read.
+pub(super) fn names(call: &mut Call<'_>, of: &Issuer, serial: &[u8]) -> Result<bool, Error> {
+    let id = id(&of.facts()?);
+    let head: Head = call.storage.get(&head_path(&id))?.unwrap_or_default();
+    for (_, piece) in pieces(call, &id, &head)? {
+        let mut left = piece.der.as_slice();
+        while let Ok((rest, entry)) = RevokedCertificate::from_der(left) {
+            if issuer::without_zeros(entry.raw_serial()) == serial {
+                return Ok(true);
+            }
+            left = rest;
+        }
+    }
+    Ok(false)
 }
 
 /// Signs an issuer's list anew, with one entry more where one is given. Where its key is not here

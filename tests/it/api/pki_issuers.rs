@@ -273,3 +273,22 @@ fn the_default_follows_an_imported_intermediate_and_not_its_chain() {
         assert_eq!(read(&server, "config/issuers")["default"], below, "{case}, once more");
     }
 }
+
+#[test]
+fn intermediates_of_one_serial_number_stand_each_in_the_list_of_its_root_once() {
+    let server = server();
+    let pairs = [("a", 1), ("b", 2)]
+        .map(|(name, serial)| pair(name, [serial, 0x77]).map(|one| import(&server, &one)));
+    for [root, below] in pairs.iter().chain(&pairs) {
+        write(&server, &format!("issuer/{below}/revoke"), &json!({}));
+        assert_eq!(revoked(&server, &format!("issuer/{root}/crl/der")), ["77"]);
+    }
+}
+
+#[test]
+fn a_root_that_is_imported_later_lists_the_intermediate_that_was_revoked() {
+    let server = server();
+    let [root, below] = pair("root", [1, 0x77]);
+    write(&server, &format!("issuer/{}/revoke", import(&server, &below)), &json!({}));
+    assert_eq!(revoked(&server, &format!("issuer/{}/crl/der", import(&server, &root))), ["77"]);
+}
