@@ -87,6 +87,10 @@ impl Sign {
         Ok(Manner { hash, prehashed, padding, marshaling, salt, context: None })
     }
 
+    fn version(&self) -> Result<i64, Error> {
+        Item::new([("key_version", self.key_version.clone())]).number("key_version")
+    }
+
     fn hash_name(&self) -> &str {
         let given = [&self.urlalgorithm, &self.hash_algorithm, &self.algorithm];
         let mut given = given.into_iter().filter_map(|name| name.as_deref());
@@ -120,11 +124,12 @@ fn manner_of(key: &Key, input: &Sign) -> Result<Manner, Error> {
 pub(super) async fn sign(call: &mut Call<'_>, input: Sign) -> Result<Reply, Error> {
     let key = Key::load(call, &input.name).await?;
     let manner = manner_of(&key, &input)?;
+    let asked = input.version()?;
     input
         .items(call.request)?
         .each(key.kind, |item| {
             let message = message(item)?;
-            let number = key.to_encrypt(item.number("key_version")?)?;
+            let number = key.to_encrypt(version_of(item, asked)?)?;
             let manner = Manner { context: item.extra(&key)?.context, ..manner.clone() };
             let version = key.version(call, number)?;
             let signature = version.sign(&message, &manner)?;
@@ -209,11 +214,12 @@ fn verify_hmac(
 pub(super) async fn hmac(call: &mut Call<'_>, input: Sign) -> Result<Reply, Error> {
     let hash = Hash::parse(input.hash_name())?;
     let key = Key::load(call, &input.name).await?;
+    let asked = input.version()?;
     input
         .items(call.request)?
         .each(Kind::Hmac, |item| {
             let message = message(item)?;
-            let number = key.to_encrypt(item.number("key_version")?)?;
+            let number = key.to_encrypt(version_of(item, asked)?)?;
             let version = key.version(call, number)?;
             let hmac = hash
                 .hmac(version.hmac.expose(), &message)
@@ -221,6 +227,11 @@ pub(super) async fn hmac(call: &mut Call<'_>, input: Sign) -> Result<Reply, Erro
             Ok(fields(json!({ "hmac": joined(number, &BASE64.encode(hmac)) })))
         })
         .await
+}
+
+/// The request's holds for its whole batch, unlike at `encrypt` and `rewrap`: so OpenBao answers.
+fn version_of(item: &Item<'_>, of_request: i64) -> Result<i64, Error> {
+    if of_request == 0 { item.number("key_version") } else { Ok(of_request) }
 }
 
 fn message(item: &Item<'_>) -> Result<Vec<u8>, Error> {

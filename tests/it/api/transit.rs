@@ -321,3 +321,15 @@ fn a_key_is_carried_to_another_mount_without_being_seen() {
     let config = json!({ "ciphertext": carried["keys"]["1"] });
     assert!(refused(&server, "keys/b/import", &config).contains("cannot be unwrapped"));
 }
+
+#[test]
+fn a_batch_is_signed_by_the_version_that_its_request_names() {
+    let server = server();
+    write(&server, "keys/k", &json!({ "type": "ed25519" })).unwrap();
+    write(&server, "keys/k/rotate", &json!({})).unwrap();
+    let batch = json!({ "key_version": 1, "batch_input": [{ "input": "YQ==" }] });
+    for (path, field) in [("sign/k", "signature"), ("hmac/k", "hmac")] {
+        let told = write(&server, path, &batch).unwrap();
+        assert!(text(&told["batch_results"][0][field]).starts_with("vault:v1:"), "{told}");
+    }
+}
