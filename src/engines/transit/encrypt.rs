@@ -213,6 +213,8 @@ pub(super) struct DataKey {
     context: Option<Value>,
     /// Not taken: nonces are chosen here.
     nonce: Option<Value>,
+    /// Base64: authenticated, not encrypted.
+    associated_data: Option<Value>,
     /// 128, 256 or 512.
     bits: Option<i64>,
     /// Of the key that encrypts; 0: the newest.
@@ -237,6 +239,7 @@ pub(super) async fn data_key(call: &mut Call<'_>, input: DataKey) -> Result<Repl
     let item = Item::new([
         ("context", input.context),
         ("nonce", input.nonce),
+        ("associated_data", input.associated_data),
         ("key_version", input.key_version),
     ]);
     let mut made = vec![0; bytes];

@@ -333,3 +333,15 @@ fn a_batch_is_signed_by_the_version_that_its_request_names() {
         assert!(text(&told["batch_results"][0][field]).starts_with("vault:v1:"), "{told}");
     }
 }
+
+#[test]
+fn a_data_key_is_bound_to_its_associated_data() {
+    let server = server();
+    write(&server, "keys/k", &json!({})).unwrap();
+    let made =
+        write(&server, "datakey/plaintext/k", &json!({ "associated_data": "YQ==" })).unwrap();
+    let mut ask = json!({ "ciphertext": made["ciphertext"] });
+    refused(&server, "decrypt/k", &ask);
+    ask["associated_data"] = "YQ==".into();
+    assert_eq!(write(&server, "decrypt/k", &ask).unwrap()["plaintext"], made["plaintext"]);
+}
