@@ -216,8 +216,8 @@ impl Acl {
                     let valid_until = acl.valid_until.map_or(expiration, |at| at.min(expiration));
                     acl.valid_until = Some(valid_until);
                 }
-                if let Some(pattern) = Pattern::of_rule(policy, rules, identity) {
-                    acl.add(&name, pattern, &rules.permissions);
+                if let Some((pattern, permissions)) = Pattern::of_rule(policy, rules, identity) {
+                    acl.add(&name, pattern, &permissions);
                 }
             }
         }

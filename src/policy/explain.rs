@@ -97,7 +97,7 @@ fn resolve(
     if rules.expiration.is_some_and(|expiration| expiration <= now) {
         return None;
     }
-    Pattern::of_rule(policy, rules, identity)
+    Pattern::of_rule(policy, rules, identity).map(|(pattern, _)| pattern)
 }
 
 fn source(policy: &Policy, rules: &PathRules) -> Source {

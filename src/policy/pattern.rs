@@ -1,8 +1,9 @@
 //! What a rule's path matches.
 
+use std::borrow::Cow;
 use std::cmp::Reverse;
 
-use super::parse::{PathRules, Policy};
+use super::parse::{PathRules, Permissions, Policy};
 use super::template;
 use crate::request::Identity;
 
@@ -43,21 +44,27 @@ impl Pattern {
         (!path.contains("+*")).then(|| Self::of(path))
     }
 
-    /// Of a rule, below its policy's namespace; `None` where its template cannot be filled in.
-    pub(super) fn of_rule(
+    /// Of a rule, below its policy's namespace, and what holds there; `None` where a template lacks a value.
+    pub(super) fn of_rule<'r>(
         policy: &Policy,
-        rules: &PathRules,
+        rules: &'r PathRules,
         identity: Option<&Identity>,
-    ) -> Option<Self> {
-        let pattern = if !rules.is_templated() {
-            Self::parse(&rules.path)?
-        } else if rules.permissions.capabilities.denies() {
-            // Whatever the values are: to drop this rule would allow more.
-            Self::of(&template::filled(&rules.path, identity, |_| true)?)
+    ) -> Option<(Self, Cow<'r, Permissions>)> {
+        let meant = if rules.is_templated() {
+            template::resolve(&rules.path, identity, policy.template_limits)
+                .and_then(|path| Self::parse(&path))
         } else {
-            Self::parse(&template::resolve(&rules.path, identity, policy.template_limits)?)?
+            Self::parse(&rules.path)
         };
-        Some(pattern.below(&policy.namespace))
+        let (pattern, permissions) = match meant {
+            Some(pattern) => (pattern, Cow::Borrowed(&rules.permissions)),
+            // A value has what it may not. The rule may have narrowed another: to drop it would allow more.
+            None => (
+                Self::of(&template::filled(&rules.path, identity, |_| true)?),
+                Cow::Owned(Permissions::denied()),
+            ),
+        };
+        Some((pattern.below(&policy.namespace), permissions))
     }
 
     fn of(path: &str) -> Self {

@@ -40,7 +40,7 @@ pub(super) fn unknown_references(path: &str) -> Vec<&str> {
         .collect()
 }
 
-/// `None` where a value is missing, is empty, or has in it what it may not: the rule is dropped.
+/// `None` where a value is missing, is empty, or has in it what it may not.
 pub(super) fn resolve(
     path: &str,
     identity: Option<&Identity>,

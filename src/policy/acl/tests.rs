@@ -449,9 +449,9 @@ fn names_are_told_that_rules_spell_out() {
 }
 
 #[test]
-fn a_template_denies_whatever_is_in_the_name() {
+fn a_template_narrows_whatever_is_in_the_name() {
     let text = r#"path "a/*" { capabilities = ["read"] }
-                  path "a/{{identity.entity.name}}" { capabilities = ["deny"] }"#;
+                  path "a/{{identity.entity.name}}" { capabilities = ["list"] }"#;
     for name in ["bob+x", "b/c", "b*c", "b+*", "+"] {
         let identity = Identity { name: name.into(), ..Identity::default() };
         let acl = Acl::compile([&policy("p", text)], Some(&identity), Timestamp::ZERO);
