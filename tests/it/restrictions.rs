@@ -108,6 +108,9 @@ fn a_parameter_is_judged_as_handlers_may_read_it() {
             json!(["dev-a,admin"]),
             json!(["dev-a, dev-b", "a,b"]),
         ),
+        (r#"allowed_parameters { x = ["*,dc=a"] }"#, json!(["b,c,dc=a"]), json!(["b,dc=a"])),
+        (r#"denied_parameters { x = [""] }"#, json!([[]]), json!([["a"]])),
+        ("denied_parameters { x = [[]] }", json!([""]), json!([["a"]])),
         (r#"required_parameters = ["x"]"#, json!([null]), json!([1])),
     ] {
         let token = token(&server, &[("cubbyhole/a", &format!("{ALLOW} {rule}"))]);

@@ -67,13 +67,12 @@ const ANY: &str = "*";
 
 /// Handlers take `"a,b"` for a list: no wildcard reaches over a comma.
 fn is_allowed(value: &Value, values: &[Value]) -> bool {
-    let is_known = |value: &Value| values.iter().any(|known| matches(value, known));
-    let are_all_known = |text: &str| {
-        !text.contains(',') || text.split(',').all(|part| is_known(&part.trim().into()))
-    };
+    let commas = |value: &Value| value.as_str().map(|text| text.matches(',').count());
+    let is_match = |value: &Value| values.iter().any(|known| matches(value, known));
+    let do_all_match = |text: &str| text.split(',').all(|part| is_match(&part.trim().into()));
     values.is_empty()
-        || values.contains(value)
-        || is_known(value) && value.as_str().is_none_or(are_all_known)
+        || values.iter().any(|known| matches(value, known) && commas(value) == commas(known))
+        || is_match(value) && value.as_str().is_some_and(do_all_match)
 }
 
 /// Stricter than Vault. Handlers take `"5"` for 5, `"1"` for true, `["a"]` for `"a"`, and some `"A"` for it,
@@ -86,7 +85,9 @@ fn may_mean(value: &Value, known: &Value) -> bool {
     match (value, known) {
         _ if matches(value, known) => true,
         (_, Value::Array(all)) if !all.is_empty() => all.iter().all(|known| may_mean(value, known)),
-        (Value::Array(elements), _) => elements.iter().any(|element| may_mean(element, known)),
+        (Value::Array(elements), _) if !elements.is_empty() => {
+            elements.iter().any(|element| may_mean(element, known))
+        }
         (Value::Null | Value::Object(_), _) => false,
         _ => {
             let (text, known) = (weak_text(value), weak_text(known));
@@ -142,6 +143,7 @@ fn same_number(one: &Number, other: &Number) -> bool {
 fn weak_text(value: &Value) -> String {
     match value {
         Value::String(text) => text.to_lowercase(),
+        Value::Array(elements) if elements.is_empty() => String::new(),
         other => other.to_string(),
     }
 }
