@@ -81,7 +81,9 @@ fn capitals_get_round_no_rule_where_names_have_no_case() {
         let token = token(&server, &[("*", DENY), (&path("Bob"), ALLOW)]);
         assert!(may_write(&server, &token, &path("Bob"), &json!({})), "{route}");
     }
-    let token = token(&server, &[("*", ALLOW), ("auth/token/roles/admin", DENY)]);
+    let token =
+        token(&server, &[("*", ALLOW), ("auth/token/roles/admin", DENY), ("sys/policy/ΑΣ*", DENY)]);
+    assert!(!may_write(&server, &token, "sys/policy/ασα", &json!({})));
     assert!(may_write(&server, &token, "auth/token/roles/ADMIN", &json!({})), "it is another");
 }
 

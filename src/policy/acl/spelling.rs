@@ -23,7 +23,7 @@ impl Acl {
         if !question.spelling.ignores_case || !verdict.is_allowed() {
             return verdict;
         }
-        let path = &question.path.to_lowercase();
+        let path = &lower_case(question.path);
         self.in_lower_case().with_and_without_slash(&Question { path, ..*question })
     }
 
@@ -46,13 +46,18 @@ impl Acl {
     /// Rules have capitals too, as those of a template do.
     fn in_lower_case(&self) -> &Self {
         let lower = self.lower_case.get_or_init(|| {
-            self.rules.iter().find(|(_, text, _)| text.to_lowercase() != *text)?;
+            self.rules.iter().find(|(_, text, _)| lower_case(text) != *text)?;
             let mut lower = Box::<Self>::default();
             for (shape, text, rule) in self.rules.iter() {
-                lower.insert(Pattern { shape, text: text.to_lowercase() }, rule.clone());
+                lower.insert(Pattern { shape, text: lower_case(text) }, rule.clone());
             }
             Some(lower)
         });
         lower.as_deref().unwrap_or(self)
     }
+}
+
+/// A sigma has a form of its own at the end of a word, which the end of a pattern need not be.
+fn lower_case(text: &str) -> String {
+    text.to_lowercase().replace('ς', "σ")
 }
