@@ -304,7 +304,8 @@ impl Pipeline {
     ) -> Result<Reply, Error> {
         let target = target.ok_or_else(|| Error::NoRoute(request.path.clone()))?;
         wrap::refuse_of_node(request, target)?;
-        if known.caller.is_none() {
+        let is_login = target.found.is_some_and(|found| found.login);
+        if known.caller.is_none() && !is_login {
             wrap::refuse_stranger(txn, request, target)?;
         }
         if request.operation == Operation::Help {
@@ -324,6 +325,10 @@ impl Pipeline {
         }
         if target.found.is_some_and(|found| found.needs == Needs::Nothing) {
             return outcome;
+        }
+        // Such as the page that tells a browser of a failure.
+        if is_login && outcome.as_ref().is_ok_and(|reply| reply.auth.is_none()) {
+            wrap::refuse_stranger(txn, request, target)?;
         }
         self.wrap(txn, request, &target.entry, outcome)
     }

@@ -106,22 +106,25 @@ pub(super) fn refuse_of_node(request: &Request, target: &Target) -> Result<(), E
     Err(Error::bad_request("the response of this path cannot be wrapped"))
 }
 
-/// A wrapped answer is stored for as long as was asked: not for someone who neither has a token nor logs in.
+/// A wrapped answer is stored for as long as was asked: not for someone without a token. One with limited
+/// uses, as a wrapping token is, will not do where none of them is counted.
 pub(super) fn refuse_stranger(
     txn: &mut Txn,
     request: &Request,
     target: &Target,
 ) -> Result<(), Error> {
-    let is_stored = |found: Found| found.needs == Needs::Active && !found.login;
+    let is_stored = |found: Found| found.needs == Needs::Active;
     if request.wrap_ttl.is_none() || !target.found.is_some_and(is_stored) {
         return Ok(());
     }
     let now = txn.now();
-    match &request.token {
-        Some(token) if TokenStore::new(&mut txn.core()).lookup(token, now)?.is_some() => Ok(()),
-        _ => {
-            Err(Error::bad_request("wrapping needs a token here: send one, or ask for no wrapping"))
-        }
+    let token =
+        request.token.as_ref().map(|token| TokenStore::new(&mut txn.core()).lookup(token, now));
+    match token.transpose()?.flatten() {
+        Some((_, entry)) if entry.num_uses == 0 => Ok(()),
+        _ => Err(Error::bad_request(
+            "wrapping needs a token with unlimited uses here: send one, or ask for no wrapping",
+        )),
     }
 }
 

@@ -3,7 +3,8 @@
 use std::time::Duration;
 
 use serde_json::{Value, json};
-use strongroom::request::{Error, Operation, Request};
+use strongroom::framework::{Call, Engine, NoParams, Route};
+use strongroom::request::{Error, Operation, Reply, Request};
 use strongroom::secret::Secret;
 
 use crate::harness::{Server, data};
@@ -158,9 +159,13 @@ fn a_listing_keeps_to_its_rules_pagination_limit() {
 #[test]
 fn nothing_is_wrapped_for_a_stranger() {
     let server = Server::new();
-    for (token, is_stored) in
-        [(None, false), (Some("unknown"), false), (Some(server.root.as_str()), true)]
-    {
+    let limited = create(&server, &json!({"policies": ["default"], "num_uses": 1}));
+    for (token, is_stored) in [
+        (None, false),
+        (Some("unknown"), false),
+        (Some(limited.as_str()), false),
+        (Some(server.root.as_str()), true),
+    ] {
         let request = Request {
             operation: Operation::Read,
             path: "identity/oidc/.well-known/keys".into(),
@@ -171,5 +176,23 @@ fn nothing_is_wrapped_for_a_stranger() {
         let before = server.entries();
         let outcome = server.block_on(server.pipeline.handle(&request));
         assert_eq!((outcome.is_ok(), server.entries() > before), (is_stored, is_stored));
+    }
+}
+
+#[test]
+fn a_login_that_logs_nobody_in_is_not_wrapped() {
+    async fn page(_: &mut Call<'_>, _: NoParams) -> Result<Reply, Error> {
+        Reply::of(&json!({"page": "try again"}))
+    }
+    let engine = Engine::new("test", "", [Route::new("login", "").login().write(page)]).unwrap();
+    let server = Server::with_mounts(vec![("test/", engine.mount(()).into())]);
+    for wrap_ttl in [None, Some(Duration::from_secs(60))] {
+        let request = Request {
+            operation: Operation::Update,
+            path: "test/login".into(),
+            wrap_ttl,
+            ..Request::default()
+        };
+        assert_eq!(server.block_on(server.pipeline.handle(&request)).is_ok(), wrap_ttl.is_none());
     }
 }
