@@ -261,8 +261,14 @@ async fn unlock(call: &mut Call<'_, Node>, input: Unlock) -> Result<Reply, Error
     Ok(reply)
 }
 
-/// A namespace by its path from the request's, and the home of the one above it.
+/// A namespace by what follows `sys/namespaces/api-lock/lock/` or `unlock/`, and the home of the one above it.
 fn find(call: &mut Call<'_, Node>, below: &str) -> Result<(String, Arc<Namespace>), Error> {
+    // Policies have judged the path, and where that names none a body could.
+    if below != call.request.path.splitn(5, '/').nth(4).unwrap_or_default() {
+        return Err(Error::bad_request(
+            "name the namespace at the end of the path, not in the body",
+        ));
+    }
     let path = format!("{}{below}", call.request.namespace);
     let mut at: Option<(String, Arc<Namespace>)> = None;
     for name in path.split('/').filter(|name| !name.is_empty()) {

@@ -95,3 +95,13 @@ fn what_was_wrapped_in_a_locked_namespace_stays_wrapped() {
     server.write("sys/namespaces/api-lock/unlock/a", &key).unwrap();
     server.write("sys/wrapping/unwrap", &json!({"token": of_a})).unwrap();
 }
+
+#[test]
+fn a_body_names_no_namespace_to_lock_or_unlock() {
+    let server = Server::new();
+    make(&server, "a/");
+    for path in ["sys/namespaces/api-lock/lock", "sys/namespaces/api-lock/unlock"] {
+        assert!(line(server.write(path, &json!({"path": "a"}))).contains("not in the body"));
+        server.write(&format!("{path}/a"), &json!({})).unwrap();
+    }
+}
