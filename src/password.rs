@@ -68,7 +68,7 @@ impl PasswordPolicy {
     }
 
     fn checked(text: String, length: i64, rules: Vec<Rule>) -> Result<Self, String> {
-        let needed: usize = rules.iter().map(|rule| rule.min_chars).sum();
+        let needed = rules.iter().map(|rule| rule.min_chars).fold(0, usize::saturating_add);
         let charset: BTreeSet<char> =
             rules.iter().flat_map(|rule| rule.charset.iter().copied()).collect();
         if length < 1 {

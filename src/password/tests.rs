@@ -94,3 +94,11 @@ fn entropy_is_of_length_and_letters() {
     let policy = parse("length = 10\nrule \"charset\" { charset = \"0123456789abcdef\" }").unwrap();
     assert!((policy.entropy_bits() - 40.0).abs() < 1e-9);
 }
+
+#[test]
+fn minima_that_add_up_to_more_than_can_be_counted_are_refused() {
+    let rules = [i64::MAX, i64::MAX, 2]
+        .map(|least| format!("rule \"charset\" {{ charset = \"a\" min-chars = {least} }}"));
+    let refused = parse(&format!("length = 8 {}", rules.join("\n"))).err().unwrap();
+    assert!(refused.contains("require at least"), "{refused}");
+}
