@@ -254,6 +254,13 @@ fn form_params(body: &[u8], limits: JsonLimits) -> Result<Params, Refusal> {
     form_fields(body, limits)?;
     let mut params = Params::new();
     for (name, value) in path::pairs(text).ok_or_else(invalid)? {
+        // JSON in a shell's quotes, or behind a byte order mark: audit hashes no names.
+        if name.contains(['{', '"']) {
+            return Err(Refusal::text(
+                400,
+                "the body is neither a form nor JSON: send nothing before its `{`",
+            ));
+        }
         match params.get_mut(&name) {
             Some(Value::String(present)) => {
                 present.push(',');

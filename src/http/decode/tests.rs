@@ -120,7 +120,14 @@ fn parameters_come_from_query_form_or_json() {
         let request = decoded(method, target, &[header], body).unwrap();
         assert_eq!(Value::Object(request.params), expected, "{method} {target} {body}");
     }
-    for (header, body) in [(plain, "x=1"), (FORM, "[1]"), (FORM, "x=%f"), (plain, "[{}]")] {
+    for (header, body) in [
+        (plain, "x=1"),
+        (FORM, "[1]"),
+        (FORM, "x=%f"),
+        (FORM, "'{a:secret}'"),
+        (FORM, "\u{feff}{}"),
+        (plain, "[{}]"),
+    ] {
         let refusal = decoded("POST", "/v1/a", &[header], body).unwrap_err();
         assert_eq!(refusal.status, 400, "{body}");
     }
