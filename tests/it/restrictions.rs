@@ -196,3 +196,31 @@ fn a_login_that_logs_nobody_in_is_not_wrapped() {
         assert_eq!(server.block_on(server.pipeline.handle(&request)).is_ok(), wrap_ttl.is_none());
     }
 }
+
+#[test]
+fn what_travels_with_a_secret_is_judged_at_its_new_path() {
+    let server = Server::new();
+    server.mount("kv/", "kv", &[("version", "2")]);
+    server.write("kv/data/rotating", &json!({"data": {"x": "1"}})).unwrap();
+    server
+        .write("sys/kv/rotation/kv/rotating", &json!({"keys": "x", "rotation_period": "1h"}))
+        .unwrap();
+    server.write("kv/metadata/empty", &json!({"max_versions": 1})).unwrap();
+    let all = r#"capabilities = ["create", "read", "update", "delete"]"#;
+    let without = |name| format!("{all} denied_parameters {{ {name} = [] }}");
+    for (route, from, rule, may) in [
+        ("move", "kv/empty", ("kv/data/new", DENY), false),
+        ("move", "kv/empty", ("kv/metadata/new", &without("max_versions")), false),
+        ("rotate/kv/rotating", "", ("kv/data/rotating", &without("data")), false),
+        ("move", "kv/rotating", ("kv/data/new", r#"capabilities = ["create"]"#), false),
+        ("copy", "kv/rotating", ("kv/data/new", r#"capabilities = ["create"]"#), true),
+    ] {
+        let (token, params) =
+            (token(&server, &[("*", all), rule]), json!({"from": from, "to": "kv/new"}));
+        let outcome = server.send(Operation::Update, &format!("sys/kv/{route}"), &params, &token);
+        assert!(
+            matches!((&outcome, may), (Ok(_), true) | (Err(Error::Forbidden(_)), false)),
+            "{route} {rule:?}: {outcome:?}"
+        );
+    }
+}

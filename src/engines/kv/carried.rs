@@ -65,6 +65,8 @@ impl Carried {
         };
         let values = match &self.0 {
             Kind::Plain(data) => vec![parse(data)?],
+            // Even without versions it takes the path.
+            Kind::Versioned(whole) if whole.data().next().is_none() => vec![json!({})],
             Kind::Versioned(whole) => whole.data().map(parse).collect::<Result<_, _>>()?,
         };
         let is_versioned = is_versioned(target);
@@ -79,10 +81,7 @@ impl Carried {
     pub fn metadata(&self) -> Option<Params> {
         match &self.0 {
             Kind::Plain(_) => None,
-            Kind::Versioned(whole) => match json!({"custom_metadata": whole.custom_metadata()}) {
-                Value::Object(params) => Some(params),
-                _ => None,
-            },
+            Kind::Versioned(whole) => Some(whole.metadata()),
         }
     }
 

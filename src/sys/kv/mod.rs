@@ -10,7 +10,6 @@ mod tree;
 use super::Node;
 use super::capabilities::Grants;
 use super::mounts::{containing, entries};
-use crate::engines::kv::{self, Part};
 use crate::framework::{Call, Route};
 use crate::mount::{MountEntry, Table};
 use crate::request::{Error, Operation, Params};
@@ -71,10 +70,6 @@ impl Place {
         let entry = entry.ok_or_else(|| no_mount(grants, path))?;
         let below = path.strip_prefix(entry.path.as_str()).unwrap_or_default().to_owned();
         Ok(Self { entry, below })
-    }
-
-    fn api(&self, part: Part) -> String {
-        kv::api_path(&self.entry, part, &self.below)
     }
 }
 

@@ -6,9 +6,10 @@ use serde_json::{Map, Value};
 
 use super::super::Node;
 use super::super::capabilities::caller_acl;
-use super::{Place, demand};
+use super::{Grants, Place, demand};
 use crate::engines::kv::{self, Part, Rotation};
 use crate::framework::{Call, Seconds};
+use crate::mount::MountEntry;
 use crate::request::{Error, Operation, Params, Reply};
 
 #[derive(Deserialize, JsonSchema)]
@@ -132,9 +133,7 @@ fn place(
 ) -> Result<Place, Error> {
     let grants = caller_acl(call)?;
     let place = Place::find(&mut call.storage, &grants, path)?;
-    for (operation, part) in needed {
-        demand(&grants, *operation, &place.api(*part), &Params::new())?;
-    }
+    demand_all(&grants, &place.entry, &place.below, needed)?;
     if !kv::is_versioned(&place.entry) {
         return Err(Error::BadRequest(format!(
             "{:?} keeps no versions: what was there before would be lost",
@@ -147,6 +146,21 @@ fn place(
     Ok(place)
 }
 
+pub(super) fn demand_all(
+    grants: &Grants,
+    entry: &MountEntry,
+    path: &str,
+    needed: &[(Operation, Part)],
+) -> Result<(), Error> {
+    for (operation, part) in needed {
+        // As a write would send it: a rule may forbid that.
+        let writes = matches!((operation, part), (Operation::Update, Part::Data));
+        let params = Params::from_iter(writes.then(|| ("data".into(), Params::new().into())));
+        demand(grants, *operation, &kv::api_path(entry, *part, path), &params)?;
+    }
+    Ok(())
+}
+
 /// Whoever says that a secret gets new values writes them, in effect.
-const CHANGES: [(Operation, Part); 2] =
+pub(super) const CHANGES: [(Operation, Part); 2] =
     [(Operation::Update, Part::Data), (Operation::Update, Part::Metadata)];

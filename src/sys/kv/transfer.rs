@@ -6,7 +6,7 @@ use serde_json::json;
 
 use super::super::Node;
 use super::super::capabilities::{Grants, caller_acl};
-use super::{Place, demand};
+use super::{Place, demand, rotation};
 use crate::engines::kv::{self, Carried, Data, Part};
 use crate::framework::Call;
 use crate::mount::MountEntry;
@@ -70,11 +70,11 @@ fn transfer(call: &mut Call<'_, Node>, input: &Transfer, source: Source) -> Resu
             let api = kv::api_path(&from.entry, Part::Undelete, &path);
             demand(&grants, Operation::Update, &api, &Params::new())?;
         }
-        demand_target(&grants, &to.entry, &target, &carried)?;
-        carried.drop_data(data);
         if source == Source::Stays {
             carried.stop_rotation();
         }
+        demand_target(&grants, &to.entry, &target, &carried)?;
+        carried.drop_data(data);
         bytes += path.len() + target.len() + carried.bytes();
         check_size(bytes)?;
         taken.push((target, carried));
@@ -162,6 +162,9 @@ fn demand_target(
     let api = |part| kv::api_path(entry, part, path);
     for params in carried.written_as(entry)? {
         demand(grants, Operation::Create, &api(Part::Data), &params)?;
+    }
+    if carried.rotates().is_some() {
+        rotation::demand_all(grants, entry, path, &rotation::CHANGES)?;
     }
     match carried.metadata() {
         Some(params) => demand(grants, Operation::Create, &api(Part::Metadata), &params),

@@ -4,7 +4,7 @@ use serde_json::Value;
 
 use super::secret::{ID_LENGTH, Secret, Version};
 use crate::clock::Timestamp;
-use crate::request::Error;
+use crate::request::{Error, Params};
 use crate::rng::Rng;
 use crate::secret::Secret as Hidden;
 use crate::txn::Scope;
@@ -81,8 +81,19 @@ impl Whole {
         self.data.values()
     }
 
-    pub(in super::super) fn custom_metadata(&self) -> Value {
-        self.secret.custom_metadata_shown()
+    /// What a request would send that writes its metadata.
+    pub(in super::super) fn metadata(&self) -> Params {
+        let Secret { max_versions, cas_required, delete_version_after, .. } = self.secret;
+        let all = [
+            ("custom_metadata", Some(self.secret.custom_metadata_shown())),
+            ("max_versions", (max_versions != 0).then(|| max_versions.into())),
+            ("cas_required", cas_required.then_some(Value::Bool(true))),
+            (
+                "delete_version_after",
+                (delete_version_after != 0).then(|| delete_version_after.into()),
+            ),
+        ];
+        all.into_iter().filter_map(|(name, value)| Some((name.to_owned(), value?))).collect()
     }
 
     /// Takes it away from where it was loaded.
