@@ -42,6 +42,11 @@ impl<'t> Scope<'t> {
         }
     }
 
+    /// Whether this is a part of the root namespace; unlike [`Self::home`], a mount's scope knows.
+    pub fn is_of_root_namespace(&self) -> bool {
+        self.prefix.split('/').next() == Some(ROOT)
+    }
+
     /// The `core/` of another namespace, in the same transaction: for what binds tokens and leases
     /// of several. Only a namespace's own `core/` reaches others. `home` is as [`Self::home`] says.
     ///

@@ -36,8 +36,9 @@ impl State {
         Pod(self.pod.clone())
     }
 
-    pub(super) fn api(&self, config: &Config, token: &str) -> Api {
+    pub(super) fn api(&self, config: &Config, token: &str, owner: Owner) -> Api {
         Api {
+            owner,
             host: config.kubernetes_host.clone(),
             ca_pem: config.kubernetes_ca_cert.clone(),
             reviewer: Secret::new(config.token_reviewer_jwt.clone()),
@@ -68,8 +69,18 @@ impl Pod {
     }
 }
 
+/// Who has configured a mount.
+#[derive(Clone, Copy, Debug, Eq, PartialEq)]
+pub(super) enum Owner {
+    /// Of the root namespace, and so of the pod.
+    Operator,
+    /// Of another namespace.
+    Tenant,
+}
+
 /// For one login.
 pub(super) struct Api {
+    owner: Owner,
     host: String,
     ca_pem: String,
     reviewer: Secret<String>,
@@ -129,10 +140,23 @@ impl Api {
         if !self.reviewer.expose().is_empty() {
             return Secret::new(format!("Bearer {}", self.reviewer.expose().trim()));
         }
-        let own = if self.uses_pod { self.pod.read("token").await.ok() } else { None };
+        let is_lent =
+            self.uses_pod && (self.owner == Owner::Operator || self.is_own_cluster().await);
+        let own = if is_lent { self.pod.read("token").await.ok() } else { None };
         let token = own.map(Secret::new);
         let token = token.as_ref().unwrap_or(&self.token).expose().trim();
         Secret::new(format!("Bearer {token}"))
+    }
+
+    /// Whether the pod's authority alone vouches for the host: any other may be the tenant's own.
+    /// With a path behind the host, the tenant would choose what is asked in the pod's name.
+    async fn is_own_cluster(&self) -> bool {
+        let host = self.host.strip_prefix("https://");
+        let own = self.pod.read("ca.crt").await.unwrap_or_default();
+        host.is_some_and(|host| !host.contains(['/', '?', '#']))
+            // An empty one stands for the authorities of the system.
+            && !own.trim().is_empty()
+            && (self.ca_pem.is_empty() || self.ca_pem.trim() == own.trim())
     }
 }
 
@@ -145,3 +169,6 @@ fn part(got: Result<bytes::Bytes, crate::client::Error>, name: &str) -> Answer {
 
 /// Where Kubernetes puts it.
 const POD: &str = "/var/run/secrets/kubernetes.io/serviceaccount";
+
+#[cfg(test)]
+mod tests;

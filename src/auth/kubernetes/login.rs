@@ -5,6 +5,7 @@ use serde::Deserialize;
 use serde::de::IgnoredAny;
 use serde_json::{Map, Value};
 
+use super::api::Owner;
 use super::config::Config;
 use super::role::{AliasName, Role};
 use super::{Call, Route};
@@ -104,7 +105,8 @@ async fn login(call: &mut Call<'_>, input: Login) -> Result<Reply, Error> {
     if !role.has_name(&account.name) {
         return Err(Error::Forbidden("service account name not authorized".into()));
     }
-    let api = || call.state.api(&config, jwt.expose());
+    let owner = if call.storage.is_of_root_namespace() { Owner::Operator } else { Owner::Tenant };
+    let api = || call.state.api(&config, jwt.expose(), owner);
     let status = asked(call.ask("review", || api().review(role.audience.clone()))?)?;
     check_review(&status, &account, &role)?;
     if let Some(selector) = selector.filter(|_| !is_named) {
