@@ -337,3 +337,33 @@ fn what_is_always_there_is_there_before_anything_is_stored() {
     assert_eq!(key_ids(&server), Vec::<String>::new());
     assert_eq!(server.entries(), server.entries());
 }
+
+/// As OpenBao answers.
+#[test]
+fn tokens_and_providers_of_a_namespace_name_it() {
+    let server = Server::new();
+    let namespace = crate::namespaces::make(&server, "a/");
+    for (path, params) in [
+        ("sys/auth/userpass", json!({"type": "userpass"})),
+        ("sys/policies/acl/p", json!({"policy": r#"path "*" { capabilities = ["read"] }"#})),
+        ("auth/userpass/users/u", json!({"password": "pw", "token_policies": "p"})),
+        ("identity/oidc/key/k", json!({"algorithm": "EdDSA", "allowed_client_ids": "*"})),
+        ("identity/oidc/role/r", json!({"key": "k"})),
+        ("identity/oidc/provider/p", json!({"issuer": "https://h"})),
+    ] {
+        server.send_in("a/", Operation::Update, path, &params, &server.root).unwrap();
+    }
+    let password = json!({"password": "pw"});
+    let login = server.send_in("a/", Operation::Update, "auth/userpass/login/u", &password, "");
+    let login = login.unwrap().auth.unwrap().client_token;
+    let read =
+        |path| data(server.send_in("a/", Operation::Read, path, &Value::Null, &login).unwrap());
+    let said = claims(read("identity/oidc/token/r")["token"].as_str().unwrap());
+    assert_eq!(said["namespace"], namespace["id"]);
+    let document = read("identity/oidc/provider/p/.well-known/openid-configuration");
+    assert_eq!(document["issuer"], "https://h/v1/a/identity/oidc/provider/p");
+    assert_eq!(
+        document["authorization_endpoint"],
+        "https://h/ui/vault/a/identity/oidc/provider/p/authorize"
+    );
+}

@@ -12,6 +12,7 @@ use crate::clock::Timestamp;
 use crate::crypto::SigningAlgorithm;
 use crate::engines::identity::{Call, Route};
 use crate::framework::NoParams;
+use crate::namespace::Own;
 use crate::request::{Error, Reply};
 use crate::txn::Scope;
 
@@ -60,13 +61,14 @@ async fn provider_configuration(call: &mut Call<'_>, input: Name) -> Result<Repl
     let provider = found(call, &input.name)?;
     let issuer = provider.issuer(&mut call.storage, &input.name)?;
     let base = config::base(&mut call.storage, &provider.issuer)?;
+    let namespace = Own::of(&mut call.storage)?.path.clone();
     let mut scopes = provider.scopes_supported.clone();
     scopes.push("openid".into());
     let document = json!({
         "issuer": issuer,
         "jwks_uri": format!("{issuer}/.well-known/keys"),
         "authorization_endpoint":
-            format!("{base}/ui/vault/identity/oidc/provider/{}/authorize", input.name),
+            format!("{base}/ui/vault/{namespace}identity/oidc/provider/{}/authorize", input.name),
         "token_endpoint": format!("{issuer}/token"),
         "userinfo_endpoint": format!("{issuer}/userinfo"),
         "request_parameter_supported": false,

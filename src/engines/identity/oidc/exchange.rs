@@ -20,6 +20,7 @@ use crate::auth::token::{NewToken, TokenEntry, TokenStore};
 use crate::crypto::{equal, sha256};
 use crate::engines::identity::{Call, Route};
 use crate::identity::{IdentityStore, Who};
+use crate::namespace::Own;
 use crate::request::{Error, Reply, TokenType};
 use crate::secret::Secret;
 
@@ -246,6 +247,7 @@ fn id_token(call: &mut Call<'_>, of: &IdToken<'_>) -> Result<String, Error> {
     let (provider, code, now) = (of.provider, of.code, call.now);
     let mut claims = claims::of_scopes(&mut call.storage, provider, &code.scopes, of.who, now)?;
     claims.extend(standard(&Standard {
+        namespace: Own::of(&mut call.storage)?.id.clone(),
         issuer: provider.issuer(&mut call.storage, &code.provider)?,
         subject: &of.who.entity.id,
         audience: &of.client.client_id,

@@ -10,6 +10,7 @@ use super::scope;
 use super::{DEFAULT, EVERY, PROVIDERS, allows, config, names_with, published, template};
 use crate::clock::Timestamp;
 use crate::engines::identity::{Call, Route};
+use crate::namespace::Own;
 use crate::request::{Error, Reply};
 use crate::txn::Scope;
 
@@ -65,7 +66,7 @@ impl Provider {
     /// Where the store cannot be read.
     pub(super) fn issuer(&self, core: &mut Scope<'_>, name: &str) -> Result<String, Error> {
         let base = config::base(core, &self.issuer)?;
-        Ok(format!("{base}/v1/identity/oidc/provider/{name}"))
+        Ok(format!("{base}/v1/{}identity/oidc/provider/{name}", Own::of(core)?.path))
     }
 
     fn shown(&self, core: &mut Scope<'_>, name: &str) -> Result<Value, Error> {

@@ -11,6 +11,7 @@ use super::named_key::{KeyPair, NamedKey};
 use super::{DEFAULT, KEYS, allows, config, names_with, role, template};
 use crate::engines::identity::{Call, Route};
 use crate::identity::{IdentityStore, Who};
+use crate::namespace::Own;
 use crate::request::{Error, Reply};
 
 pub(super) fn routes() -> Vec<Route> {
@@ -53,6 +54,7 @@ async fn issue(call: &mut Call<'_>, input: Name) -> Result<Reply, Error> {
     let now = call.now.seconds();
     let mut claims = template::fill(&role.template, Some(&who), call.now)?;
     claims.extend(standard(&Standard {
+        namespace: Own::of(&mut call.storage)?.id.clone(),
         issuer: config::issuer(&mut call.storage)?,
         subject: &who.entity.id,
         audience: &role.client_id,
@@ -66,6 +68,8 @@ async fn issue(call: &mut Call<'_>, input: Name) -> Result<Reply, Error> {
 
 /// What every token says.
 pub(super) struct Standard<'a> {
+    /// Its id.
+    pub(super) namespace: String,
     pub(super) issuer: String,
     pub(super) subject: &'a str,
     pub(super) audience: &'a str,
@@ -79,7 +83,7 @@ pub(super) fn standard(standard: &Standard<'_>) -> Map<String, Value> {
         "exp": standard.now.saturating_add(standard.ttl),
         "iat": standard.now,
         "iss": standard.issuer,
-        "namespace": "root",
+        "namespace": standard.namespace,
         "sub": standard.subject,
     });
     claims.as_object().cloned().unwrap_or_default()
