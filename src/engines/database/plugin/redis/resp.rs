@@ -2,7 +2,7 @@
 
 use std::io;
 
-use tokio::io::{AsyncBufReadExt as _, AsyncReadExt as _, AsyncWriteExt as _};
+use tokio::io::{AsyncBufReadExt as _, AsyncReadExt as _, AsyncWriteExt as _, Take};
 
 use super::super::stream::Stream;
 use crate::log::BoxFuture;
@@ -26,10 +26,17 @@ pub(super) async fn ask(stream: &mut Stream, words: &[&str]) -> io::Result<Answe
         stream.write_all(format!("${}\r\n{word}\r\n", word.len()).as_bytes()).await?;
     }
     stream.flush().await?;
-    answer(stream, 0).await
+    let mut stream = stream.take(ANSWER_BYTES_MAX);
+    answer(&mut stream, 0).await.map_err(|error| match stream.limit() {
+        0 => io::Error::other("the answer is too long"),
+        _ => error,
+    })
 }
 
-fn answer(stream: &mut Stream, depth: usize) -> BoxFuture<'_, io::Result<Answer>> {
+fn answer<'a>(
+    stream: &'a mut Take<&mut Stream>,
+    depth: usize,
+) -> BoxFuture<'a, io::Result<Answer>> {
     Box::pin(async move {
         let line = line(stream).await?;
         let (kind, rest) = line.split_at_checked(1).ok_or_else(odd)?;
@@ -58,7 +65,7 @@ fn answer(stream: &mut Stream, depth: usize) -> BoxFuture<'_, io::Result<Answer>
     })
 }
 
-async fn line(stream: &mut Stream) -> io::Result<String> {
+async fn line(stream: &mut Take<&mut Stream>) -> io::Result<String> {
     let mut line = Vec::new();
     (&mut *stream).take(LINE_BYTES_MAX).read_until(b'\n', &mut line).await?;
     let line = line.strip_suffix(END.as_bytes()).ok_or_else(|| {
@@ -72,6 +79,9 @@ fn odd() -> io::Error {
 }
 
 const END: &str = "\r\n";
+
+/// Of all its parts together: their own limits multiply.
+const ANSWER_BYTES_MAX: u64 = 2 * 1024 * 1024;
 
 const LINE_BYTES_MAX: u64 = 64 * 1024;
 

@@ -3,7 +3,7 @@ use tokio::io::BufStream;
 use super::*;
 
 async fn answered(bytes: &[u8]) -> io::Result<Answer> {
-    let (here, mut there) = tokio::io::duplex(1024);
+    let (here, mut there) = tokio::io::duplex(1024 + bytes.len());
     there.write_all(bytes).await.unwrap();
     there.shutdown().await.unwrap();
     let answer = ask(&mut BufStream::new(Box::new(here)), &["ACL", "GETUSER", "é"]).await;
@@ -48,4 +48,13 @@ async fn what_is_no_answer_is_an_error_and_takes_no_memory() {
     for bytes in table {
         assert!(answered(bytes).await.is_err(), "{bytes:?}");
     }
+}
+
+#[tokio::test]
+async fn the_parts_of_an_answer_share_one_limit() {
+    let text = format!("${TEXT_BYTES_MAX}\r\n{}\r\n", "a".repeat(TEXT_BYTES_MAX));
+    answered(text.as_bytes()).await.unwrap();
+    let list = format!("*3\r\n{}", text.repeat(3));
+    let error = answered(list.as_bytes()).await.map(drop).unwrap_err();
+    assert_eq!(error.to_string(), "the answer is too long");
 }
