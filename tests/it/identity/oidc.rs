@@ -367,3 +367,18 @@ fn tokens_and_providers_of_a_namespace_name_it() {
         "https://h/ui/vault/a/identity/oidc/provider/p/authorize"
     );
 }
+
+#[test]
+fn template_that_repeats_a_long_value_makes_no_token() {
+    let server = server();
+    allow_tokens(&server);
+    let auth = log_in(&server, "ann", &json!({"policies": ["oidc"]}));
+    let long = json!({"metadata": {"a": "x".repeat(500), "b": "x".repeat(500)}});
+    server.write(&format!("identity/entity/id/{}", auth.entity_id), &long).unwrap();
+    let key = json!({"algorithm": "EdDSA", "allowed_client_ids": "*"});
+    server.write("identity/oidc/key/k", &key).unwrap();
+    let template = format!(r#"{{"a": [{} 0]}}"#, "{{identity.entity.metadata}},".repeat(1100));
+    server.write("identity/oidc/role/r", &json!({"key": "k", "template": template})).unwrap();
+    let error = token(&server, "r", &auth.client_token).map(drop).unwrap_err();
+    assert_eq!(error.to_string(), "the claims are longer than 1048576 bytes");
+}

@@ -13,7 +13,7 @@ use crate::txn::Scope;
 /// claim the same, the first is believed.
 ///
 /// # Errors
-/// Where the store cannot be read.
+/// Where the store cannot be read, or the claims are too long.
 pub(super) fn of_scopes(
     core: &mut Scope<'_>,
     provider: &Provider,
@@ -22,11 +22,12 @@ pub(super) fn of_scopes(
     now: Timestamp,
 ) -> Result<Map<String, Value>, Error> {
     let mut claims = Map::new();
+    let mut budget = template::Budget::default();
     for name in scopes.iter().filter(|name| provider.scopes_supported.contains(name)) {
         let Some(found) = scope::get(core, name)? else {
             continue;
         };
-        for (claim, value) in template::fill(&found.template, Some(who), now)? {
+        for (claim, value) in template::fill_within(&found.template, Some(who), now, &mut budget)? {
             claims.entry(claim).or_insert(value);
         }
     }

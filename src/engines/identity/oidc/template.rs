@@ -36,7 +36,37 @@ pub(super) fn fill(
     who: Option<&Who>,
     now: Timestamp,
 ) -> Result<Map<String, Value>, Error> {
+    fill_within(template, who, now, &mut Budget::default())
+}
+
+/// The bytes that the claims of one token have taken: a short template can repeat a long value.
+#[derive(Default)]
+pub(super) struct Budget(usize);
+
+impl Budget {
+    fn spend(&mut self, bytes: usize) -> Result<(), Error> {
+        self.0 = self.0.saturating_add(bytes);
+        if self.0 > CLAIMS_BYTES_MAX {
+            return Err(Error::BadRequest(format!(
+                "the claims are longer than {CLAIMS_BYTES_MAX} bytes"
+            )));
+        }
+        Ok(())
+    }
+}
+
+/// As [`fill`], for one template of several.
+///
+/// # Errors
+/// As [`fill`].
+pub(super) fn fill_within(
+    template: &str,
+    who: Option<&Who>,
+    now: Timestamp,
+    budget: &mut Budget,
+) -> Result<Map<String, Value>, Error> {
     let text = decoded(template);
+    budget.spend(text.len())?;
     if text.trim().is_empty() {
         return Ok(Map::new());
     }
@@ -52,8 +82,10 @@ pub(super) fn fill(
                  directives",
             )
         })?;
+        let value = value.to_string();
+        budget.spend(value.len())?;
         filled.push_str(before);
-        filled.push_str(&value.to_string());
+        filled.push_str(&value);
         rest = after;
     }
     filled.push_str(rest);
@@ -154,3 +186,5 @@ const RESERVED: &[&str] =
     &["iat", "aud", "exp", "iss", "sub", "namespace", "nonce", "auth_time", "at_hash", "c_hash"];
 
 const TEMPLATE_BYTES_MAX: usize = 64 * 1024;
+
+const CLAIMS_BYTES_MAX: usize = 1024 * 1024;
