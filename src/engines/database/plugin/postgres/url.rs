@@ -3,6 +3,7 @@
 //! Options that make the client read files of the server it runs on are refused, unlike in Vault:
 //! who may configure a connection must not learn whether a file is there, or send its content.
 
+use std::ops::Range;
 use std::time::Duration;
 
 use tokio_postgres::config::{Host, SslMode};
@@ -93,7 +94,8 @@ pub(super) fn check_next(details: &Details, password: &Password) -> Result<(), S
     if !url.contains("{{password}}") {
         return Err("connection_url has no {{password}} that another could be put in".into());
     }
-    let is_escaped = url.contains("://") && !details.disable_escaping;
+    let is_escaped =
+        SCHEMES.iter().any(|scheme| url.starts_with(scheme)) && !details.disable_escaping;
     let is_plain = |byte: u8| byte.is_ascii_alphanumeric() || b"-_.".contains(&byte);
     if is_escaped || password.expose().bytes().all(is_plain) {
         return Ok(());
@@ -180,56 +182,66 @@ fn escaped(text: &str) -> String {
 
 /// A URL as it may be shown, where it holds a password; also as `key=value`, or as an option.
 pub(super) fn without_password(url: &str) -> Option<String> {
-    let Some((scheme, rest)) = url.split_once("://") else {
-        return without_password_word(url);
+    let url = url.trim();
+    let scheme = SCHEMES.into_iter().find(|scheme| url.starts_with(scheme)).unwrap_or_default();
+    let text = url.strip_prefix(scheme)?;
+    let mut places: Vec<_> = if scheme.is_empty() {
+        password_words(text).collect()
+    } else {
+        password_options(text).chain(password_of_user(text)).collect()
     };
-    let end = rest.find(['/', '?', '#']).unwrap_or(rest.len());
-    let (authority, after) = rest.split_at(end);
-    let masked = authority.rsplit_once('@').and_then(|(user, host)| {
-        let (name, _) = user.split_once(':').filter(|(_, password)| is_literal(password))?;
-        Some(format!("{name}:{MASK}@{host}"))
-    });
-    let option = without_password_option(after);
-    if masked.is_none() && option.is_none() {
-        return None;
+    places.retain(|place| text.get(place.clone()).is_some_and(is_literal));
+    places.sort_by_key(|place| place.start);
+    let (mut shown, mut done) = (scheme.to_owned(), 0);
+    for place in &places {
+        // Places overlap where the text can be read in two ways: both are hidden.
+        if let Some(before) = text.get(done..place.start) {
+            shown.extend([before, MASK]);
+        }
+        done = done.max(place.end);
     }
-    let authority = masked.as_deref().unwrap_or(authority);
-    Some(format!("{scheme}://{authority}{}", option.as_deref().unwrap_or(after)))
+    shown.extend(text.get(done..));
+    (!places.is_empty()).then_some(shown)
 }
 
 fn is_literal(password: &str) -> bool {
     !matches!(password, "" | "{{password}}" | "'{{password}}'")
 }
 
-fn without_password_option(after: &str) -> Option<String> {
-    let (path, query) = after.split_once('?')?;
-    let mut found = false;
-    let options = query.split('&').map(|option| match option.split_once('=') {
-        Some((key @ "password", value)) if is_literal(value) => {
-            found = true;
-            format!("{key}={MASK}")
-        }
-        _ => option.to_owned(),
-    });
-    let options: Vec<String> = options.collect();
-    found.then(|| format!("{path}?{}", options.join("&")))
+/// The driver reads up to the first `@`, past any `/` and `?`. Who wrote more meant the host's.
+fn password_of_user(text: &str) -> Option<Range<usize>> {
+    let first = text.find('@')?;
+    let end = first + text.get(first..)?.split(['/', '?']).next()?.rfind('@')?;
+    Some(text.get(..end)?.find(':')? + 1..end)
 }
 
-/// Of `key=value` words.
-fn without_password_word(words: &str) -> Option<String> {
-    let start = words.match_indices("password").find_map(|(at, key)| {
-        let is_word = words
-            .get(..at)
-            .is_some_and(|before| before.is_empty() || before.ends_with(char::is_whitespace));
-        let value = words.get(at + key.len()..)?.trim_start().strip_prefix('=')?.trim_start();
-        is_word.then_some(words.len() - value.len())
-    })?;
-    let value = words.get(start..)?;
-    let length = word_length(value)?;
-    if !is_literal(value.get(..length)?) {
-        return None;
-    }
-    Some(format!("{}{MASK}{}", words.get(..start)?, value.get(length..)?))
+fn password_options(text: &str) -> impl Iterator<Item = Range<usize>> {
+    let mut next = 0;
+    text.split('&').filter_map(move |option| {
+        let (mut start, end) = (next, next + option.len());
+        next = end + 1;
+        option.split('?').find_map(|part| {
+            let at = start;
+            start += part.len() + 1;
+            let (key, _) = part.split_once('=')?;
+            (crate::text::percent_decode(key)? == "password").then_some(at + key.len() + 1..end)
+        })
+    })
+}
+
+/// Of `key=value` words; all of them, since the last one counts.
+fn password_words(words: &str) -> impl Iterator<Item = Range<usize>> {
+    let mut rest = words;
+    std::iter::from_fn(move || {
+        loop {
+            let (key, value) = rest.split_once('=')?;
+            let value = value.trim_start();
+            rest = value.get(word_length(value).unwrap_or(value.len())..)?;
+            if key.trim_end().ends_with("password") {
+                return Some(words.len() - value.len()..words.len() - rest.len());
+            }
+        }
+    })
 }
 
 const SCHEMES: [&str; 2] = ["postgres://", "postgresql://"];

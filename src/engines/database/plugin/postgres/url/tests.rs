@@ -32,6 +32,7 @@ fn a_password_that_the_url_cannot_hold_is_not_taken_as_the_next() {
     let words = "host=h user={{username}} password={{password}}";
     assert!(next(words, "s3cret-pw"));
     assert!(!next(words, "a' sslmode=disable"), "it would add an option");
+    assert!(!next(&format!("{words} application_name=a://b"), "a port=1"), "it is no URL");
     assert!(next("postgres://{{username}}:{{password}}@h/d", "a' sslmode=disable"), "escaped");
     assert!(!next("postgres://admin:first@h/d", "s3cret-pw"), "there is no place for it");
 }
@@ -113,6 +114,12 @@ fn a_url_is_shown_without_its_password() {
         (r"password = 'p \' w' host=h", Some("password = xxxxx host=h")),
         ("host=h password='{{password}}'", None),
         ("host=h passwordx=pw", None),
+        (" postgres://u:a/b?c#d@h/d", Some("postgres://u:xxxxx@h/d")),
+        ("postgres://u:pw@h/d?x=a@b", Some("postgres://u:xxxxx@h/d?x=a@b")),
+        ("postgres://h:1/d?password=a@b", Some("postgres://h:xxxxx")),
+        ("postgres://h?x=1&p%61ssword=a?b", Some("postgres://h?x=1&p%61ssword=xxxxx")),
+        ("host=h password=pw x=a://b", Some("host=h password=xxxxx x=a://b")),
+        ("password=a host='h'password=b", Some("password=xxxxx host='h'password=xxxxx")),
     ];
     for (url, expected) in table {
         assert_eq!(without_password(url).as_deref(), expected, "{url}");
