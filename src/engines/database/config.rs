@@ -137,6 +137,17 @@ pub(super) async fn write(call: &mut Call<'_, State>, input: Write) -> Result<Re
     let refuse = |why: String| Error::BadRequest(format!("error creating database object: {why}"));
     let state = call.state;
     let database = connection.database(state).map_err(refuse)?;
+    // A pending password comes into the URL later, without a write.
+    let next = connection.promoted().and_then(|next| next.database(state).ok());
+    let names_socket = database.names_socket() || next.is_some_and(|next| next.names_socket());
+    // Not where it is opened: the leases of one that is stored must be able to end.
+    if names_socket && !call.storage.is_of_root_namespace() {
+        return Err(refuse(
+            "only the root namespace may name a Unix socket, which is reached as this server's \
+             own user: name a host and a port"
+                .into(),
+        ));
+    }
     let is_unique =
         connection.template(state).and_then(|template| template.is_unique(call.now, call.rng));
     let is_unique = is_unique

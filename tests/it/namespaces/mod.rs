@@ -9,6 +9,7 @@ mod locks;
 mod moving;
 mod quotas;
 mod records;
+mod sockets;
 mod tokens;
 
 use serde_json::{Map, Value, json};

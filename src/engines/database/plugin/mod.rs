@@ -57,6 +57,11 @@ pub trait Database: Send + Sync {
         password: &'a Password,
     ) -> BoxFuture<'a, Result<Login, Failure>>;
 
+    /// Whether one of its addresses is a Unix socket of this machine.
+    fn names_socket(&self) -> bool {
+        false
+    }
+
     /// Longer ones it cuts off or refuses.
     fn username_bytes_max(&self) -> usize;
 

@@ -86,7 +86,7 @@ impl Mongodb {
                 return Ok(session);
             }
             // It knows better than the configuration.
-            let primary = hello.get_str("primary").ok().and_then(|name| url::host(name).ok());
+            let primary = hello.get_str("primary").ok().and_then(url::told_host);
             if let Some(primary) = primary.filter(|primary| !hosts.contains(primary))
                 && hosts.len() < HOSTS_MAX
             {
@@ -274,6 +274,10 @@ impl Database for Mongodb {
         password: &'a Password,
     ) -> BoxFuture<'a, Result<Login, Failure>> {
         Box::pin(self.login(username, password))
+    }
+
+    fn names_socket(&self) -> bool {
+        self.target.hosts.iter().any(|(host, _)| host.starts_with('/'))
     }
 
     fn username_bytes_max(&self) -> usize {

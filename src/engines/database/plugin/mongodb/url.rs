@@ -112,7 +112,12 @@ fn take_apart(rest: &str) -> (&str, &str, &str) {
     }
 }
 
-pub(super) fn host(text: &str) -> Result<(String, u16), String> {
+/// As a member names another. Never a socket: only the configuration leads to those of this machine.
+pub(super) fn told_host(text: &str) -> Option<(String, u16)> {
+    host(text).ok().filter(|(name, _)| !name.starts_with('/'))
+}
+
+fn host(text: &str) -> Result<(String, u16), String> {
     let text = decoded(text)?;
     if text.is_empty() {
         return Err("connection_url names no host".into());

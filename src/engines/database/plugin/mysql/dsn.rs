@@ -167,6 +167,10 @@ impl Target {
         }
     }
 
+    pub(super) fn names_socket(&self) -> bool {
+        matches!(self.place, Place::Socket(_))
+    }
+
     /// Whether another password can take the place of the administrator's.
     pub(super) fn has_place_for_password(&self) -> bool {
         self.password.contains("{{password}}")

@@ -344,6 +344,10 @@ impl Database for Mysql {
         Box::pin(self.login(username, password))
     }
 
+    fn names_socket(&self) -> bool {
+        self.target.names_socket()
+    }
+
     /// MariaDB's; MySQL takes 32, and says so.
     fn username_bytes_max(&self) -> usize {
         80

@@ -372,6 +372,10 @@ impl Database for Postgres {
         })
     }
 
+    fn names_socket(&self) -> bool {
+        self.target.names_socket()
+    }
+
     fn username_bytes_max(&self) -> usize {
         63
     }

@@ -18,6 +18,12 @@ pub(super) struct Target {
     pub(super) tls: Option<Check>,
 }
 
+impl Target {
+    pub(super) fn names_socket(&self) -> bool {
+        self.config.get_hosts().iter().any(|host| !matches!(host, Host::Tcp(_)))
+    }
+}
+
 /// # Errors
 /// With a text for the operator, without the password.
 pub(super) fn parse(details: &Details, username: &str, password: &str) -> Result<Target, String> {
@@ -93,6 +99,13 @@ pub(super) fn check_next(details: &Details, password: &Password) -> Result<(), S
     let url = details.connection_url.trim();
     if !url.contains("{{password}}") {
         return Err("connection_url has no {{password}} that another could be put in".into());
+    }
+    // `{{password}}` may stand where a host does, and a policy can spell a path.
+    let names_socket = |password: &Password| {
+        parse(details, &details.username, password.expose()).is_ok_and(|to| to.names_socket())
+    };
+    if names_socket(password) && !names_socket(&details.password) {
+        return Err("the next password would make connection_url name a Unix socket".into());
     }
     let is_escaped =
         SCHEMES.iter().any(|scheme| url.starts_with(scheme)) && !details.disable_escaping;

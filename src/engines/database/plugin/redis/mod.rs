@@ -243,6 +243,10 @@ impl Database for Redis {
         Box::pin(self.login(username, password))
     }
 
+    fn names_socket(&self) -> bool {
+        self.own.host.starts_with('/')
+    }
+
     fn username_bytes_max(&self) -> usize {
         256
     }

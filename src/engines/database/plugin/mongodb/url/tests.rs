@@ -77,3 +77,11 @@ fn a_url_is_shown_without_its_password() {
         assert_eq!(without_password(url).as_deref(), expected, "{url}");
     }
 }
+
+#[test]
+fn a_member_cannot_lead_to_a_socket() {
+    assert_eq!(told_host("h:1"), Some(("h".into(), 1)));
+    for text in ["/run/s", "%2Frun%2Fs", "[/run/s]:1"] {
+        assert_eq!(told_host(text), None, "{text}");
+    }
+}

@@ -34,6 +34,7 @@ fn a_password_that_the_url_cannot_hold_is_not_taken_as_the_next() {
     assert!(!next(words, "a' sslmode=disable"), "it would add an option");
     assert!(!next(&format!("{words} application_name=a://b"), "a port=1"), "it is no URL");
     assert!(next("postgres://{{username}}:{{password}}@h/d", "a' sslmode=disable"), "escaped");
+    assert!(!next("postgres://u@h,{{password}}/d", "/tmp"), "it would name a socket");
     assert!(!next("postgres://admin:first@h/d", "s3cret-pw"), "there is no place for it");
 }
 
