@@ -26,6 +26,7 @@ pub mod engines;
 pub mod framework;
 pub mod mount;
 pub mod mount_table;
+pub mod unmount;
 
 // State.
 pub mod backup;

@@ -134,6 +134,11 @@ impl Pipeline {
                 txn.enter(&here);
                 renewed
             }
+            // So that whoever repeats the request means this mount, and no later one at its path.
+            Some(Then::Unmount { .. }) => {
+                txn.demand_entry();
+                Ok(reply)
+            }
             Some(Then::AwaitLease { .. } | Then::AwaitPrefix { .. }) | None => Ok(reply),
         }
     }

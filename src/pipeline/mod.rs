@@ -18,6 +18,7 @@ mod past;
 mod quota;
 mod reader;
 mod revocation;
+mod unmount;
 mod verdict;
 mod wrap;
 

@@ -142,6 +142,9 @@ impl Pipeline {
             Some(Then::AwaitPrefix { job, prefix }) => {
                 tokio::time::timeout_at(deadline, self.await_prefix(place, job, prefix)).await
             }
+            Some(Then::Unmount { mount, path }) => {
+                Ok(self.unmount(place, mount, path, deadline).await)
+            }
             Some(Then::RenewLease { .. } | Then::RenewToken { .. }) | None => return Ok(reply),
         };
         match finished {
@@ -323,6 +326,6 @@ pub const ACT_TIME_MAX: Duration = Duration::from_secs(30);
 pub(super) const BUSY: &str = "another act on the same lease is under way: try again";
 
 /// Of one request that waits for many.
-const PARALLEL_OF_REQUEST: usize = 16;
+pub(super) const PARALLEL_OF_REQUEST: usize = 16;
 
 const PAGE_LEASES: usize = 1024;

@@ -128,7 +128,7 @@ fn coded(name: &str, bytes: &[u8]) -> Vec<u8> {
             InquireRequest InquireResponse
             SpareRequest SpareResponse JoinRequest JoinResponse Application Admission JoinRefusal
             RenewRequest RenewResponse MovedRequest MovedResponse MemberAddress;
-        forward: Request Header Answer NotActive Reply AwaitLease AwaitPrefix Pair
+        forward: Request Header Answer NotActive Reply AwaitLease AwaitPrefix Unmount Pair
             RawBody Auth Lease WrapInfo Error UploadPart UploadEnd TaggedRequest TaggedAnswer;
         log: Entry Batch ReadRecord ReadDirectory Restore RestoreBegin RestoreGiveUp RestorePiece
             RestoreReplace SystemRead SystemWrite Write;

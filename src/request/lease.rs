@@ -51,4 +51,6 @@ pub enum Then {
     /// Once committed: wait until a job that revokes a prefix is worked off, and what it found
     /// has ended.
     AwaitPrefix { job: String, prefix: String },
+    /// Once committed: end the leases of the secrets engine at this path, then disable it.
+    Unmount { mount: String, path: String },
 }

@@ -63,6 +63,7 @@ fn encode_then(then: &Then) -> Option<EncodedThen> {
         Then::AwaitPrefix { job, prefix } => {
             Some(EncodedThen::AwaitPrefix(proto::AwaitPrefix { job, prefix }))
         }
+        Then::Unmount { mount, path } => Some(EncodedThen::Unmount(proto::Unmount { mount, path })),
         Then::RenewLease { .. } | Then::RenewToken { .. } => None,
     }
 }
@@ -71,6 +72,7 @@ fn decode_then(then: EncodedThen) -> Then {
     match then {
         EncodedThen::AwaitLease(of) => Then::AwaitLease { mount: of.mount, id: of.id },
         EncodedThen::AwaitPrefix(of) => Then::AwaitPrefix { job: of.job, prefix: of.prefix },
+        EncodedThen::Unmount(of) => Then::Unmount { mount: of.mount, path: of.path },
     }
 }
 

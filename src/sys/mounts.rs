@@ -13,16 +13,15 @@ use crate::auth;
 use crate::auth::token::TokenStore;
 use crate::engines;
 use crate::framework::{Call, NoParams, Route};
-use crate::job::{Job, JobKind};
-use crate::lease::MountPlaces;
+use crate::lease::{LeaseStore, MountPlaces};
 use crate::mount::{MountConfig, MountEntry, Table};
 use crate::mount_table::MountTable;
-use crate::namespace::{NamespaceStore, ROOT_HOME};
-use crate::quota::QuotaStore;
-use crate::request::{Error, Reply};
+use crate::namespace::NamespaceStore;
+use crate::request::{Error, Reply, Then};
 use crate::rng::Rng;
 use crate::text::hex;
 use crate::txn::Scope;
+use crate::unmount::unmount;
 
 pub(super) fn routes() -> Vec<Route<Node>> {
     vec![
@@ -197,8 +196,8 @@ pub(super) fn unused_accessor(
     Err(Error::internal("no accessor was free"))
 }
 
-/// The record goes at once, and with it the path; what the mount has stored is worked off by a
-/// job, which the next leader continues.
+/// As in Vault, a secrets engine stays until its leases have ended: once it is gone, nobody can mend
+/// the connection or the statements that they fail by.
 fn disable(call: &mut Call<'_, Node>, table: Table, path: &str) -> Result<Reply, Error> {
     let path = normalise(path)?;
     if is_built_in(table, &path) {
@@ -211,22 +210,12 @@ fn disable(call: &mut Call<'_, Node>, table: Table, path: &str) -> Result<Reply,
     if entry.tainted {
         return Err(on_its_way(&entry.api_path()));
     }
-    leave_namespace(&mut call.storage, &entry)?;
-    let path = format!("{}{}", call.request.namespace, entry.api_path());
-    call.storage.core_of(ROOT_HOME, |root| QuotaStore::new(root).end_below(&path))?;
-    let name = format!("unmount-{}", entry.uuid);
-    Job { kind: JobKind::Unmount { entry: Box::new(entry) } }.file(&name, &mut call.storage)?;
-    Ok(Reply::default())
-}
-
-/// From now on the namespace has no such mount, and its tokens are good for nothing; over its
-/// `core/` scope. What is left of it is a job's.
-pub(super) fn leave_namespace(core: &mut Scope<'_>, entry: &MountEntry) -> Result<(), Error> {
-    core.delete(&entry.table.key_in_core(&entry.path))?;
-    if entry.table == Table::Auth {
-        TokenStore::new(core).disable_mount(&entry.accessor)?;
+    let mount = entry.accessor.clone();
+    if table == Table::Secret && LeaseStore::new(&mut call.storage).count_all(&mount)? > 0 {
+        return Ok(Reply { then: Some(Then::Unmount { mount, path }), ..Reply::default() });
     }
-    MountPlaces::new(core).gone(entry)
+    unmount(&mut call.storage, entry)?;
+    Ok(Reply::default())
 }
 
 /// Of a mount that has not arrived yet.

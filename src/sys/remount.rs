@@ -15,8 +15,7 @@ use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
 use super::mounts::{
-    check_free, drawn_accessor, get_in, is_built_in, leave_namespace, normalise, on_its_way,
-    unused_accessor,
+    check_free, drawn_accessor, get_in, is_built_in, normalise, on_its_way, unused_accessor,
 };
 use super::{Node, moving};
 use crate::framework::{Call, Route};
@@ -27,6 +26,7 @@ use crate::namespace::{self, Namespace, ROOT_HOME};
 use crate::quota::QuotaStore;
 use crate::request::{Error, Reply};
 use crate::txn::Scope;
+use crate::unmount::leave_namespace;
 
 pub(super) fn routes() -> Vec<Route<Node>> {
     vec![

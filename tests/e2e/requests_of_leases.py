@@ -94,8 +94,6 @@ def of_users(name, connection, create):
         database("static role, deleted", "DELETE", "static-roles/s"),
         database("role with a statement that is none", "POST", "roles/odd", {"db_name": "db", "creation_statements": "X y"}),
         database("user by a statement that is none", "GET", "creds/odd"),
-        # Ours ends a mount's leases after it is gone: the next one at this path would list them.
-        lease("revoked at the end", "revoke-prefix/database/creds", {"sync": True}),
         row(f"{name}: unmount", "DELETE", "sys/mounts/database"),
     ]
 

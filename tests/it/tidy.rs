@@ -138,6 +138,7 @@ const LAYERS: &[(&str, &[&str])] = &[
             "txn",
         ],
     ),
+    ("unmount", &["auth", "job", "lease", "mount", "namespace", "quota", "request", "txn"]),
     (
         "engines",
         &[
@@ -182,6 +183,7 @@ const LAYERS: &[(&str, &[&str])] = &[
             "lease",
             "log",
             "mount",
+            "mount_table",
             "namespace",
             "policy",
             "policy_store",
@@ -194,6 +196,7 @@ const LAYERS: &[(&str, &[&str])] = &[
             "telemetry",
             "text",
             "txn",
+            "unmount",
         ],
     ),
     (
@@ -229,6 +232,7 @@ const LAYERS: &[(&str, &[&str])] = &[
             "telemetry",
             "text",
             "txn",
+            "unmount",
         ],
     ),
     (

@@ -121,7 +121,10 @@ fn a_reply_arrives_as_it_was_given() {
     for (body, then) in [
         (Body::Empty, lease()),
         (Body::Data(data.as_object().unwrap().clone()), prefix()),
-        (Body::Bare(serde_json::json!([1])), lease()),
+        (
+            Body::Bare(serde_json::json!([1])),
+            Then::Unmount { mount: "kv_1".into(), path: "kv/".into() },
+        ),
         (Body::Raw(raw), prefix()),
     ] {
         let reply = Reply {

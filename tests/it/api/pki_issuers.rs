@@ -62,6 +62,18 @@ fn certificate_with_a_lease_is_revoked_with_it() {
 }
 
 #[test]
+fn unmounting_does_not_wait_for_certificates_to_be_revoked() {
+    let server = ready();
+    let role =
+        json!({"allow_any_name": true, "key_type": "ec", "ttl": "1h", "generate_lease": true});
+    write(&server, "roles/leased", &role);
+    let id = leased(&server, &server.root).lease.unwrap().id;
+    server.delete("sys/mounts/pki").unwrap();
+    server.read("sys/mounts/pki").unwrap_err();
+    server.write("sys/leases/lookup", &json!({ "lease_id": id })).unwrap();
+}
+
+#[test]
 fn next_root_is_made_beside_the_present_one_and_takes_its_place() {
     let server = ready();
     let first = raw(&server, "ca").1;

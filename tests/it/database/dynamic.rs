@@ -104,6 +104,18 @@ fn what_was_begun_with_a_connection_that_is_gone_does_not_keep_its_mount() {
 }
 
 #[test]
+fn a_mount_with_users_and_without_their_connection_stays_to_be_mended() {
+    let (server, fake) = server();
+    issue(&server, "database/creds/app");
+    server.delete("database/config/db").unwrap();
+    let error = server.delete("sys/mounts/database").unwrap_err().to_string();
+    assert!(error.contains("failed to find entry for connection"), "{error}");
+    connect(&server);
+    server.delete("sys/mounts/database").unwrap();
+    assert_eq!(fake.users(), Vec::<String>::new());
+}
+
+#[test]
 fn a_mount_goes_although_its_database_is_gone_for_good() {
     let (server, fake) = server();
     fake.add("root", "first");

@@ -239,6 +239,42 @@ fn a_backend_that_hangs_holds_up_no_other() {
     assert_eq!((hung.users(), leftovers(&server)), (vec![], vec![]));
 }
 
+/// As where leases are issued while a mount is disabled.
+fn unmount_at_once(server: &Server) {
+    core(server, |core| {
+        let entry = strongroom::lease::MountPlaces::new(core).at("db/").unwrap().unwrap();
+        strongroom::unmount::unmount(core, (*entry).clone()).unwrap();
+    });
+}
+
+#[test]
+fn unmounting_is_answered_when_the_mount_s_leases_have_ended() {
+    let (server, backend, other) = server();
+    for _ in 0..40 {
+        issue(&server, "db/made/app");
+    }
+    issue(&server, "other/made/app");
+    server.delete("sys/mounts/db").unwrap();
+    assert_eq!((backend.users().len(), other.users().len()), (0, 1));
+    server.read("sys/mounts/db").unwrap_err();
+}
+
+#[test]
+fn a_mount_whose_leases_cannot_end_stays_until_they_are_forced() {
+    let (server, backend, _) = server();
+    issue(&server, "db/made/app");
+    backend.set(Mode::Fails);
+    // Until it is irrevocable, and beyond.
+    for _ in 0..10 {
+        let outcome = server.delete("sys/mounts/db");
+        assert!(matches!(outcome, Err(Error::BadRequest(_))), "{outcome:?}");
+    }
+    assert_eq!(states(&server, "test_db"), [0, 0, 0, 1]);
+    server.write("sys/leases/revoke-force/db/", &json!({})).unwrap();
+    server.delete("sys/mounts/db").unwrap();
+    server.read("sys/mounts/db").unwrap_err();
+}
+
 #[test]
 fn unmounting_ends_the_mount_s_leases_while_its_storage_is_there() {
     let (server, backend, other) = server();
@@ -248,7 +284,7 @@ fn unmounting_ends_the_mount_s_leases_while_its_storage_is_there() {
     }
     issue(&server, "other/made/app");
     backend.set(Mode::Fails);
-    server.delete("sys/mounts/db").unwrap();
+    unmount_at_once(&server);
     work(&server);
     let jobs = || server.block_on(server.pipeline.internal(strongroom::sys::jobs::jobs)).unwrap();
     assert_eq!(jobs().len(), 1, "it waits for its leases");
@@ -292,7 +328,7 @@ fn leases_of_a_dead_backend_s_mount_can_be_forced_after_it_is_unmounted() {
     let (server, backend, _) = server();
     issue(&server, "db/made/app");
     backend.set(Mode::Fails);
-    server.delete("sys/mounts/db").unwrap();
+    unmount_at_once(&server);
     for second in 0..400 {
         server.set_time(second);
         work(&server);

@@ -1,0 +1,101 @@
+//! Disabling a secrets engine that has leases: they end first, and where one does not the mount stays.
+
+use tokio::time::{Instant, timeout_at};
+
+use super::revocation::{PARALLEL_OF_REQUEST, text_of};
+use super::{Ended, Pipeline};
+use crate::lease::{Force, LeaseStore, State};
+use crate::mount_table::MountTable;
+use crate::request::Error;
+use crate::text::of_name;
+use crate::txn::{Page, Txn};
+use crate::unmount::unmount;
+
+impl Pipeline {
+    /// `mount` is an accessor, of the namespace at this place. A lease that is issued meanwhile may be
+    /// left to the job that deletes the mount.
+    pub(super) async fn unmount(
+        &self,
+        place: &str,
+        mount: &str,
+        path: &str,
+        deadline: Instant,
+    ) -> Result<(), Error> {
+        let ended =
+            timeout_at(deadline, self.end_leases_of(place, mount)).await.map_err(|_| {
+                Error::Unavailable(format!(
+                    "{path:?} is still mounted, since not all its leases have ended yet: ask again"
+                ))
+            })??;
+        if let Ended::NotYet(error) = ended {
+            return Err(Error::BadRequest(format!(
+                "failed to revoke a lease of {path:?}, which stays mounted: mend the cause, or give \
+                 its leases up with `lease revoke -force -prefix {path}`: {}",
+                text_of(&error)
+            )));
+        }
+        self.internal(|txn| {
+            txn.enter(place);
+            let mut core = txn.core();
+            match MountTable::new(&mut core).by_accessor(mount)? {
+                None => Ok(()),
+                Some(entry) if entry.path == path => unmount(&mut core, (*entry).clone()),
+                // Policies have judged the old path.
+                Some(_) => Err(Error::BadRequest(format!("{path:?} was moved meanwhile"))),
+            }
+        })
+        .await
+    }
+
+    /// Up to the first that fails.
+    async fn end_leases_of(&self, place: &str, mount: &str) -> Result<Ended, Error> {
+        let acts_outside = self.internal(|txn| {
+            txn.enter(place);
+            if MountTable::new(&mut txn.core()).by_accessor(mount)?.is_none() {
+                return Ok(false);
+            }
+            Ok(self.mount_of(txn, mount)?.1.routes().iter().any(|route| route.acts_outside))
+        });
+        // Others leave nothing behind: nobody is to wait for a list to be signed for each certificate.
+        if !acts_outside.await? {
+            return Ok(Ended::Yes);
+        }
+        // In the order in which a lease moves on: one that workers fail at meanwhile is met later.
+        for state in State::ALL {
+            let mut after = None;
+            loop {
+                let step = |txn: &mut Txn| {
+                    txn.enter(place);
+                    mark_some(txn, state, mount, after.as_deref())
+                };
+                let page = match self.internal(step).await {
+                    Err(Error::Conflict) => continue,
+                    page => page?,
+                };
+                let ids = page.names.iter().map(|file| of_name(file)).collect();
+                for outcome in self.end_leases(place, mount, ids, PARALLEL_OF_REQUEST).await {
+                    if let failed @ Ended::NotYet(_) = outcome? {
+                        return Ok(failed);
+                    }
+                }
+                if page.is_last {
+                    break;
+                }
+                after = page.names.into_iter().next_back();
+            }
+        }
+        Ok(Ended::Yes)
+    }
+}
+
+/// No more than are ended at once: a backend that hangs is waited for once.
+fn mark_some(txn: &mut Txn, state: State, mount: &str, after: Option<&str>) -> Result<Page, Error> {
+    let now = txn.now();
+    let mut core = txn.core();
+    let page =
+        core.peek(|core| LeaseStore::new(core).page(state, mount, after, PARALLEL_OF_REQUEST))?;
+    for file in &page.names {
+        LeaseStore::new(&mut core).end(mount, &of_name(file), now, Force::No)?;
+    }
+    Ok(page)
+}
