@@ -121,7 +121,15 @@ pub(super) async fn write(call: &mut Call<'_, State>, input: Write) -> Result<Re
         (details.connection_url.clone(), details.username.clone(), details.own.clone())
     };
     let before = place(&connection);
+    let masked = connection.masked_url(call.state).filter(|_| input.connection_url.is_none());
     change(&mut connection, input)?;
+    // Each plugin hides a password where it would look for one.
+    if masked.is_some() && masked != connection.masked_url(call.state) {
+        return Err(Error::bad_request(
+            "the stored connection_url has a password, and is another plugin's: give \
+             connection_url again, or an empty one",
+        ));
+    }
     connection.details.shown.extend(own.clone());
     connection.details.own.extend(own);
     if connection.pending.is_some() && before != place(&connection) {

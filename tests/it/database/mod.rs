@@ -1,6 +1,7 @@
 //! The database engine: over a database of the tests' own that can fail at each step, and over
 //! real ones.
 
+mod connections;
 mod dynamic;
 mod every;
 mod fake;
