@@ -40,6 +40,17 @@ impl Member {
     }
 }
 
+/// How far a quorum depends on one member's vote, by who is in contact with the leader.
+#[derive(Clone, Copy, Debug, Eq, PartialEq)]
+pub enum Needed {
+    /// The others are a quorum as it is.
+    No,
+    /// The others are a quorum among themselves, once it has agreed to that.
+    ToLeave,
+    /// A change that takes its vote could neither be committed nor taken back.
+    Yes,
+}
+
 #[derive(Debug, thiserror::Error)]
 #[non_exhaustive]
 pub enum MembershipError {
@@ -113,6 +124,22 @@ impl RaftLog {
     pub fn is_last_voter(&self, id: u64) -> bool {
         let membership = self.raft.metrics().borrow_watched().membership_config.clone();
         membership.get_joint_config().iter().any(|voters| voters.iter().eq([&id]))
+    }
+
+    /// By who answers this leader from now on: one that was heard a moment ago may be dead. Waits for a
+    /// heartbeat or so, and for such a one until it is out of contact.
+    pub async fn needed(&self, id: u64) -> Needed {
+        let (begun, timing) = (Instant::now(), &self.options.timing);
+        loop {
+            let (members, waited) = (self.configuration(), begun.elapsed());
+            let shown = needed(&members, id, waited);
+            let is_settled =
+                shown != Needed::Yes && shown == needed(&members, id, timing.isolated_after());
+            if is_settled || waited >= timing.isolated_after() {
+                return shown;
+            }
+            tokio::time::sleep(IN_PROGRESS_RETRY).await;
+        }
     }
 
     /// Whether this node leads, and a quorum has answered it within the longest election timeout.
@@ -473,6 +500,21 @@ fn membership_error(error: RaftError<TypeConfig, ClientWriteError<TypeConfig>>) 
         },
         RaftError::APIError(error) => MembershipError::Refused(error.to_string()),
         RaftError::Fatal(fatal) => MembershipError::Stopped(fatal.to_string()),
+    }
+}
+
+/// Who was heard of within `recent` is in contact.
+fn needed(members: &[Member], id: u64, recent: Duration) -> Needed {
+    let agrees = |member: &&Member| {
+        member.leader
+            || member.silent.is_some_and(|silent| silent <= recent) && !member.is_stalled()
+    };
+    let voters = members.iter().filter(|member| member.voter);
+    let others = voters.clone().filter(|member| member.id != id);
+    match others.clone().filter(agrees).count() {
+        agree if agree > voters.count() / 2 => Needed::No,
+        agree if agree > others.count() / 2 => Needed::ToLeave,
+        _ => Needed::Yes,
     }
 }
 

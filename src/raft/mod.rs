@@ -39,7 +39,7 @@ pub use config::{Options, Profile, TRANSACTION_BYTES_MOST, Timing};
 pub use disk_state::DiskStateStore;
 pub use follower::FollowerLog;
 pub use log_store::DiskLogStore;
-pub use members::{Member, MembershipError};
+pub use members::{Member, MembershipError, Needed};
 pub use memory_log::MemoryLogStore;
 pub use memory_state::MemoryStateStore;
 pub use network::{MESSAGE_BYTES_MAX, VERSION};

@@ -18,7 +18,7 @@ use crate::barrier::Repeat;
 use crate::clock::Timestamp;
 use crate::cluster::{Authority, JoinRefusal, NodeName};
 use crate::crypto::{LockedKey, equal, hmac_sha256};
-use crate::raft::{Member, MembershipError, NodeInfo, RaftLog};
+use crate::raft::{Member, MembershipError, Needed, NodeInfo, RaftLog};
 use crate::record::{Applied, SystemKey};
 use crate::request::Error;
 use crate::seal;
@@ -160,8 +160,31 @@ impl Control {
         if node.raft().is_last_voter(member.id) {
             return Err(Error::bad_request("the last voter cannot be removed"));
         }
-        self.note_removed(member.id).await?;
-        self.remove_member(member.id).await
+        let (raft, id) = (node.raft(), member.id);
+        let needed = raft.needed(id).await;
+        if needed == Needed::Yes {
+            return Err(no_quorum_without(name));
+        }
+        if member.leader && raft.successor().is_none() {
+            return Err(Error::Unavailable(
+                "no node can take over from the active one: unseal another voter first".into(),
+            ));
+        }
+        // Who is noted is cut off, and can agree to nothing after that.
+        if needed == Needed::ToLeave {
+            if member.leader {
+                return Err(Error::bad_request(
+                    "the others are no quorum without the active node: let it step down first",
+                ));
+            }
+            apart(raft, async move |raft: &RaftLog| raft.demote(id).await).await?;
+        }
+        self.note_removed(id).await?;
+        // Nobody listens to this node any more: see `finish_removals`.
+        if member.leader {
+            return Ok(());
+        }
+        self.remove_member(id).await
     }
 
     /// Nothing where it is no member any more.
@@ -292,6 +315,14 @@ impl Control {
         }
         Ok(())
     }
+}
+
+/// Of a member that is [`Needed::Yes`].
+pub(super) fn no_quorum_without(name: &str) -> Error {
+    Error::Unavailable(format!(
+        "without {name:?} too few voters are in contact to make a quorum: first bring back, or \
+         remove, those that `operator raft autopilot state` shows as unhealthy"
+    ))
 }
 
 /// Changes the membership on a thread of its own: it takes as long as the slowest node, and the

@@ -7,10 +7,10 @@ use std::time::Duration;
 
 use tokio::time::Instant;
 
-use super::admission::apart;
+use super::admission::{apart, no_quorum_without};
 use super::control::Control;
 use crate::clock::Timestamp;
-use crate::raft::{Member, RaftLog};
+use crate::raft::{Member, Needed, RaftLog};
 use crate::request::Error;
 use crate::sys::{
     AutopilotConfiguration, AutopilotServer, AutopilotState, NodeRecord, go_duration,
@@ -203,6 +203,9 @@ impl Control {
             ));
         }
         let id = member.id;
+        if !votes && raft.needed(id).await == Needed::Yes {
+            return Err(no_quorum_without(name));
+        }
         apart(raft, async move |raft: &RaftLog| {
             if votes { raft.promote(id, None, PROMOTE_TIME).await } else { raft.demote(id).await }
         })

@@ -58,3 +58,19 @@ fn a_learner_is_too_old_to_vote_unless_a_voter_is_as_old() {
         assert_eq!(is_older(&members, 3), expected, "{members:?}");
     }
 }
+
+#[test]
+fn a_vote_is_needed_where_the_others_in_contact_are_no_quorum() {
+    let stalled = Some(NodeStatus { stalled: true, ..NodeStatus::default() });
+    for (third, of_second) in [
+        (able(3, 1), Needed::No),
+        (Member { voter: false, ..able(3, 1) }, Needed::ToLeave),
+        (Member { silent: Some(RECENT * 2), ..able(3, 1) }, Needed::Yes),
+        (Member { silent: None, ..able(3, 1) }, Needed::Yes),
+        (Member { status: stalled, ..able(3, 1) }, Needed::Yes),
+    ] {
+        let members = [Member { leader: true, silent: None, ..able(1, 1) }, able(2, 1), third];
+        assert_eq!(needed(&members, 2, RECENT), of_second, "{members:?}");
+        assert_eq!(needed(&members, 3, RECENT), Needed::No, "{members:?}");
+    }
+}

@@ -363,3 +363,34 @@ async fn the_last_voter_cannot_be_removed() {
     assert!(matches!(remove("a").await, Err(Error::BadRequest(why)) if why.contains("last voter")));
     assert_eq!(a.names().len(), 1);
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_active_node_is_removed_of_three_and_not_of_two() {
+    let ([a, b, c], _, root) = three().await;
+    let remove = async |node: &Node| {
+        let itself = json!({ "server_id": node.raft().info().name });
+        node.write("sys/storage/raft/remove-peer", &root, itself).await
+    };
+    let leads = |node: &Node| node.raft().raft().successor().is_some();
+    until("another could lead", async || leads(&a)).await;
+    remove(&a).await.unwrap();
+    until("it knows", async || a.raft().is_removed()).await;
+    until("it is out", async || b.names().len() == 2 && (leads(&b) || leads(&c))).await;
+    let refused = remove(if leads(&b) { &b } else { &c }).await.unwrap_err();
+    assert!(refused.to_string().contains("step down first"), "{refused}");
+    b.write("cubbyhole/a", &root, json!({ "a": 1 })).await.unwrap();
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_voter_that_the_quorum_needs_keeps_its_place_and_its_vote() {
+    let ([a, _b, c], _, root) = three().await;
+    c.stop().await;
+    for path in ["sys/storage/raft/remove-peer", "sys/storage/raft/demote"] {
+        let refused = a.write(path, &root, json!({ "server_id": "b" })).await.unwrap_err();
+        assert!(refused.to_string().contains("too few voters"), "{refused}");
+    }
+    for name in ["c", "b"] {
+        a.write("sys/storage/raft/remove-peer", &root, json!({ "server_id": name })).await.unwrap();
+    }
+    assert_eq!(a.names(), ["a"]);
+}
