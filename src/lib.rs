@@ -64,3 +64,4 @@ pub mod secret;
 pub mod stage;
 pub mod text;
 pub mod threads;
+pub mod waiting_room;

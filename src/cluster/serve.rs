@@ -5,6 +5,7 @@ use std::convert::Infallible;
 use std::io;
 use std::net::SocketAddr;
 use std::os::fd::AsFd as _;
+use std::pin::pin;
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
@@ -14,7 +15,7 @@ use hyper_util::rt::{TokioExecutor, TokioIo, TokioTimer};
 use tokio::io::AsyncReadExt as _;
 use tokio::net::{TcpListener, TcpStream};
 use tokio::runtime::Handle;
-use tokio::sync::{Semaphore, broadcast, watch};
+use tokio::sync::{broadcast, watch};
 use tokio_rustls::TlsAcceptor;
 use tokio_rustls::server::TlsStream;
 
@@ -27,6 +28,7 @@ use super::presence::BEAT;
 use super::route::Routes;
 use super::tls::{self, Trust};
 use crate::raft::PeerId;
+use crate::waiting_room::WaitingRoom;
 
 /// Whose certificates are good but who may not come back.
 pub trait RemovedNodes: Send + Sync + 'static {
@@ -140,10 +142,9 @@ impl Server {
         offered: Arc<Offered>,
         mut stop: watch::Receiver<bool>,
     ) {
-        let handshakes = Arc::new(Semaphore::new(HANDSHAKES_MAX));
+        let handshakes = Arc::new(WaitingRoom::new(HANDSHAKES_MAX));
         let mut connections = tokio::task::JoinSet::new();
         loop {
-            let permit = handshakes.clone().acquire_owned().await;
             let accepted = tokio::select! {
                 accepted = listener.accept() => accepted,
                 _ = stop.wait_for(|stop| *stop) => break,
@@ -157,11 +158,10 @@ impl Server {
                     continue;
                 }
             };
-            let (server, offered) = (self.clone(), offered.clone());
+            let (server, offered, handshakes) = (self.clone(), offered.clone(), handshakes.clone());
             connections.spawn(async move {
-                let greeted = server.greet(tcp).await;
-                drop(permit);
-                match greeted {
+                let greeted = handshakes.wait(Some(from.ip()), pin!(server.greet(tcp))).await;
+                match greeted.unwrap_or_else(|| Err(io::Error::other("too many handshakes"))) {
                     Ok(Some(greeted)) => greeted.serve(&offered).await,
                     Ok(None) => {}
                     Err(error) => tracing::debug!(%from, %error, "a node could not connect"),

@@ -86,6 +86,25 @@ async fn a_removed_node_is_told_so() {
     within(gone.cluster.removed().wait_for(|removed| *removed), "it knows").await.unwrap();
 }
 
+#[tokio::test(flavor = "multi_thread", worker_threads = 1)]
+async fn silent_strangers_keep_no_node_out() {
+    let world = World::of(&["a"], patient()).await;
+    let (a, info) = (world.id("a"), &world.node("a").info);
+    let mut silent = Vec::new();
+    for _ in 0..150 {
+        // A burst from the node's own address may cost it a try.
+        let socket = tokio::net::TcpSocket::new_v4().unwrap();
+        socket.bind(([127, 0, 0, 2], 0).into()).unwrap();
+        silent.push(socket.connect(info.cluster_address.parse().unwrap()).await.unwrap());
+    }
+    let identity = world.identity("friend");
+    world.issue(&identity, &world.authority);
+    let (id, key, cut) = (identity.id(), Arc::new(Key(None.into())), Arc::new(Cut::default()));
+    let cluster = Cluster::new(identity, key, cut, &world.options.timing).unwrap();
+    let channel = cluster.peers().channel(a, info, Lane::Control);
+    within(RaftClient::new(channel).pre_vote(vote_request(id, a, id)), "an answer").await.unwrap();
+}
+
 #[test]
 fn dates_do_not_matter_between_nodes() {
     let world = World::new(Profile::Lan);
