@@ -89,8 +89,7 @@ impl Budget {
             return Ok(());
         }
         let Ok(permit) = Arc::clone(&self.0).try_acquire_many_owned(more) else {
-            let text = "too many request bodies are being read; try again";
-            return Err(Refusal::from(Error::Unavailable(text.to_owned())).closing());
+            return Err(too_many());
         };
         match share {
             Some(share) => share.merge(permit),
@@ -155,6 +154,11 @@ async fn next(body: &mut Incoming, time: Option<Duration>) -> io::Result<Option<
 
 pub(super) fn too_large() -> Refusal {
     Refusal::from(Error::TooLarge("http: request body too large".to_owned())).closing()
+}
+
+pub(super) fn too_many() -> Refusal {
+    let text = "too many request bodies are being read; try again";
+    Refusal::from(Error::Unavailable(text.to_owned())).closing()
 }
 
 fn broken(error: &io::Error) -> Refusal {

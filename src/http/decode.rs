@@ -1,7 +1,7 @@
 //! HTTP's method, path, headers and body, read into a [`Request`].
 
 use std::collections::BTreeMap;
-use std::net::SocketAddr;
+use std::net::{IpAddr, SocketAddr};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -86,6 +86,10 @@ impl Head {
 
     pub(super) fn body(&self) -> BodyKind {
         self.body
+    }
+
+    pub(super) fn client(&self) -> Option<IpAddr> {
+        self.request.remote.map(|remote| remote.ip())
     }
 
     /// Without looking at the body.

@@ -22,6 +22,7 @@ use super::{Address, Handler, ListenerSettings};
 use crate::clock::Clock;
 use crate::rng::{Rng, Uuids};
 use crate::stage::Stages;
+use crate::waiting_room::WaitingRoom;
 
 /// A listener at work. Dropping it ends it at once, connections included.
 pub struct Listener {
@@ -102,13 +103,14 @@ impl Listener {
         let (alive, ended) = mpsc::channel(1);
         let phase = watch::Sender::new(Phase::Serve);
         let connections = settings.connections_max.clamp(1, Semaphore::MAX_PERMITS);
+        let requests = settings.requests_max.clamp(1, Semaphore::MAX_PERMITS);
         let service = Service {
             tls: tls.clone(),
             handler,
             request_ids: Uuids::new(rng),
-            requests: Arc::new(Semaphore::new(
-                settings.requests_max.clamp(1, Semaphore::MAX_PERMITS),
-            )),
+            requests: Arc::new(Semaphore::new(requests)),
+            uploads: Arc::new(Semaphore::new(requests)),
+            arriving: WaitingRoom::new(requests),
             budget: Budget::new(BODIES_BYTES_MAX),
             stages: Stages::default(),
             alive,

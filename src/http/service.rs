@@ -2,7 +2,7 @@
 
 use std::convert::Infallible;
 use std::io;
-use std::pin::Pin;
+use std::pin::{Pin, pin};
 use std::sync::Arc;
 use std::task::{Context, Poll};
 use std::time::Duration;
@@ -33,6 +33,7 @@ use super::{Answer, BodyRule, Download, Handler, ListenerSettings, MetricsAccess
 use crate::request::{self, Error, Operation};
 use crate::rng::Uuids;
 use crate::stage::Stages;
+use crate::waiting_room::WaitingRoom;
 
 /// What all connections of a listener share.
 pub(super) struct Service {
@@ -41,6 +42,10 @@ pub(super) struct Service {
     pub(super) handler: Arc<dyn Handler>,
     pub(super) request_ids: Uuids,
     pub(super) requests: Arc<Semaphore>,
+    /// Counted apart: they are at work for as long as their client likes.
+    pub(super) uploads: Arc<Semaphore>,
+    /// Requests whose body has not arrived yet.
+    pub(super) arriving: WaitingRoom,
     pub(super) budget: Budget,
     pub(super) stages: Stages,
     /// Held by every task; the listener has ended when all are gone.
@@ -148,11 +153,12 @@ impl Service {
             return Err(body::too_large());
         }
         let head = Head::decode(&parts, path, origin, rule)?;
-        let Ok(permit) = Arc::clone(&self.requests).try_acquire_owned() else {
+        let (mut request, upload, share) = self.read(head, rule, body).await?;
+        let at_work = if rule == BodyRule::Streamed { &self.uploads } else { &self.requests };
+        let Ok(permit) = Arc::clone(at_work).try_acquire_owned() else {
             let text = "too many requests are at work; try again".to_owned();
             return Err(Error::Unavailable(text).into());
         };
-        let (mut request, upload, share) = self.read(head, rule, body).await?;
         request.known_as = known_as;
         Ok(self.run(request, upload, rule, (permit, share)).await)
     }
@@ -213,7 +219,8 @@ impl Service {
             timeout: self.settings.body_timeout,
             budget: &self.budget,
         };
-        let (bytes, mut share) = body::read(body, &limits).await?;
+        let read = self.arriving.wait(head.client(), pin!(body::read(body, &limits))).await;
+        let (bytes, mut share) = read.ok_or_else(body::too_many)??;
         if head.body() == BodyKind::Binary {
             return Ok((head.into_request(id), Some(Upload::whole(&bytes)), share));
         }

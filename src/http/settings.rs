@@ -32,7 +32,8 @@ pub struct ListenerSettings {
     pub request_deadline: Option<Duration>,
     /// Those beyond are closed at once, plain ones with a 503.
     pub connections_max: usize,
-    /// Requests at work at one time, those whose clients have left included. 503 beyond.
+    /// Requests at work at one time, those whose clients have left included. 503 beyond. As many may
+    /// wait for their body beside them, and as many upload.
     pub requests_max: usize,
     /// Of request line and headers together; at least 8192. 431 beyond.
     pub header_bytes_max: usize,

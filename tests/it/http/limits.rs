@@ -216,6 +216,25 @@ async fn requests_beyond_the_limit_are_refused_clearly() {
 }
 
 #[tokio::test]
+async fn bodies_that_do_not_come_keep_nobody_out() {
+    let server = Server::start(|settings| settings.requests_max = 1).await;
+    let begin = async |path: &str| {
+        let mut client = server.connect();
+        let headers = "Host: x\r\nContent-Length: 2\r\nExpect: 100-continue";
+        client.send(format!("POST /v1/{path} HTTP/1.1\r\n{headers}\r\n\r\n").as_bytes());
+        let (status, client) = blocking(move || (client.response().status, client)).await;
+        assert_eq!(status, 100);
+        client
+    };
+    let (mut silent, _upload) = (begin("a").await, begin("upload").await);
+    assert_eq!(server.get("/v1/a").await.status, 200);
+    let mut next = begin("a").await;
+    assert_eq!(blocking(move || silent.response().status).await, 503);
+    next.send(b"{}");
+    assert_eq!(blocking(move || next.response().status).await, 200);
+}
+
+#[tokio::test]
 async fn a_request_counts_until_its_receipt_is_sent() {
     let server = Server::start(|settings| settings.requests_max = 1).await;
     assert_eq!(server.get("/v1/endless-receipt").await.status, 200);
