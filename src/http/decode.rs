@@ -52,8 +52,7 @@ impl Head {
         rule: BodyRule,
     ) -> Result<Self, Refusal> {
         let namespace = namespace(&parts.headers)?;
-        let query = path::pairs(parts.uri.query().unwrap_or_default())
-            .ok_or_else(|| Refusal::text(400, "the query is not valid percent-encoded UTF-8"))?;
+        let query = query_pairs(parts.uri.query().unwrap_or_default())?;
         let operation = operation(parts, &query)?;
         let body = match operation {
             Operation::Update | Operation::Patch => body_kind(parts, operation)?,
@@ -218,6 +217,15 @@ fn media_type(headers: &HeaderMap) -> Option<String> {
     essence.split('/').all(is_token).then(|| essence.to_ascii_lowercase())
 }
 
+fn query_pairs(query: &str) -> Result<Vec<(String, String)>, Refusal> {
+    if query.split('&').nth(QUERY_PAIRS_MAX).is_some() {
+        let text = format!("the query has more than {QUERY_PAIRS_MAX} parameters");
+        return Err(Refusal::text(400, text));
+    }
+    path::pairs(query)
+        .ok_or_else(|| Refusal::text(400, "the query is not valid percent-encoded UTF-8"))
+}
+
 /// Repeated names become a list.
 fn query_params(query: Vec<(String, String)>) -> Params {
     let mut params = Params::new();
@@ -243,6 +251,10 @@ fn is_form(body: &[u8]) -> bool {
 }
 
 fn form_fields(body: &[u8], limits: JsonLimits) -> Result<usize, Refusal> {
+    // As JSON, to another node or to audit, each would take six bytes that no limit has counted.
+    if body.iter().any(|byte| byte.is_ascii_control() && !byte.is_ascii_whitespace()) {
+        return Err(Refusal::text(400, "the form has control characters: percent-encode them"));
+    }
     let fields = 1 + body.iter().filter(|byte| **byte == b'&').count();
     if fields > limits.strings_max {
         let text = format!("the form has more than {} fields", limits.strings_max);
@@ -341,6 +353,9 @@ fn wrap_ttl(headers: &HeaderMap) -> Result<Option<Duration>, Refusal> {
     let milliseconds = u64::try_from(ttl.as_nanos().div_ceil(1_000_000)).unwrap_or(u64::MAX);
     Ok(Some(Duration::from_millis(milliseconds)).filter(|ttl| !ttl.is_zero()))
 }
+
+/// Parsed, a short one takes thirty times its bytes, outside the budget of bodies.
+const QUERY_PAIRS_MAX: usize = 256;
 
 pub(super) const NAMESPACE: HeaderName = HeaderName::from_static("x-vault-namespace");
 const RECOVER: HeaderName = HeaderName::from_static("x-vault-recover-snapshot-id");

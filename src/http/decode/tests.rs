@@ -237,3 +237,11 @@ fn wrapping_lives_for_whole_milliseconds() {
         assert_eq!(request.wrap_ttl, Some(Duration::from_millis(milliseconds)), "{sent}");
     }
 }
+
+#[test]
+fn queries_and_forms_that_would_grow_many_times_are_refused() {
+    let query = |pairs| decoded("GET", &format!("/v1/a?{}", vec!["a"; pairs].join("&")), &[], "");
+    assert!(query(256).is_ok() && query(257).is_err());
+    let form = |body| decoded("POST", "/v1/a", &[FORM], body);
+    assert!(form("a=%01\r\n\tb").is_ok() && form("a=\u{1}").is_err());
+}
