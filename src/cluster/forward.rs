@@ -66,6 +66,9 @@ pub enum ForwardError {
     /// It may have taken effect.
     #[error("the active node did not answer: {0}")]
     Unknown(String),
+    /// It was not sent, and cannot be.
+    #[error("the request is too large to pass between nodes: ask the active node")]
+    RequestTooLarge,
     /// It was handled, and would be to no avail once more.
     #[error("the answer is too large to pass between nodes: ask the active node")]
     TooLarge,

@@ -7,6 +7,7 @@ use std::time::Duration;
 use bytes::Bytes;
 use futures_util::stream::{self, BoxStream};
 use futures_util::{Stream, StreamExt as _};
+use prost::Message as _;
 use tokio::runtime::Handle;
 use tokio::sync::watch;
 use tonic::transport::Channel;
@@ -49,6 +50,10 @@ impl Cluster {
         forwarded: &Forwarded,
     ) -> Result<(Outcome, u64), ForwardError> {
         let message = encode(forwarded);
+        // Tonic would break the call off, which looks like an outcome in doubt, and is tried again.
+        if message.encoded_len() > MESSAGE_BYTES_MAX {
+            return Err(ForwardError::RequestTooLarge);
+        }
         let way = self.exchanges.way(node, &message);
         let answer = async {
             match self.exchanges.send(way, message) {

@@ -367,8 +367,7 @@ impl Service {
                 Try::Unseen
             }
             Err(ForwardError::Unknown(_)) => Try::Again(Doubt::Yes),
-            Err(error @ ForwardError::TooLarge) => Try::Done(Err(Error::Failed(error.to_string()))),
-            Err(error) => Try::Done(Err(Error::internal(error))),
+            Err(error) => Try::Done(Err(for_good(error))),
         }
     }
 
@@ -423,6 +422,15 @@ impl Service {
             Err(_) if self.has_given_up(arrived) => handling.await,
             Err(_) => Err(Error::LeadershipLost),
         })
+    }
+}
+
+/// Of forwarding that would fail again.
+fn for_good(error: ForwardError) -> Error {
+    match error {
+        ForwardError::RequestTooLarge => Error::TooLarge(error.to_string()),
+        ForwardError::TooLarge => Error::Failed(error.to_string()),
+        _ => Error::internal(error),
     }
 }
 

@@ -200,6 +200,13 @@ async fn a_request_that_fails_leaves_the_exchange_to_others_until_either_end_sea
     }
 }
 
+#[tokio::test(flavor = "multi_thread", worker_threads = 1)]
+async fn a_request_that_is_too_large_to_be_sent_is_not_in_doubt() {
+    let world = World::of(&["a", "b"], Options::default()).await;
+    let answer = ask(&world, "b", "a", &"a".repeat(MESSAGE_BYTES_MAX)).await;
+    assert!(matches!(answer, Err(ForwardError::RequestTooLarge)));
+}
+
 /// From `b` to `a`.
 async fn long_ways_have(world: &World, waiting: Option<usize>) {
     for connection in 1..=LONG_WAYS {
