@@ -38,6 +38,8 @@ pub(super) struct Entry<'e> {
     /// The caller's, as they are shown; each stands in two places.
     token: Option<String>,
     accessor: Option<String>,
+    /// See [`is_excessive`].
+    elides_data: bool,
 }
 
 /// An object within an entry.
@@ -58,7 +60,7 @@ impl Writing<'_> {
         let token = record.request.token.as_ref().map(|token| self.secret(token.expose()));
         let caller = record.caller.filter(|caller| !caller.accessor.is_empty());
         let accessor = caller.map(|caller| self.accessor(&caller.accessor));
-        Entry { writing: self, record, time, token, accessor }
+        Entry { writing: self, record, time, token, accessor, elides_data: is_excessive(record) }
     }
 
     fn request_headers(&self, sent: &BTreeMap<String, Vec<String>>) -> BTreeMap<&str, Vec<String>> {
@@ -246,7 +248,9 @@ impl Entry<'_> {
         }
         request.serialize_entry("namespace", &namespace(asked))?;
         request.serialize_entry("path", &asked.path)?;
-        if !asked.params.is_empty() {
+        if self.elides_data {
+            request.serialize_entry("data_elided", &true)?;
+        } else if !asked.params.is_empty() {
             let clear =
                 record.mount.map(|mount| mount.config.audit_non_hmac_request_keys.as_slice());
             let data = self.writing.data(&asked.params, clear.unwrap_or_default());
@@ -307,7 +311,8 @@ impl Entry<'_> {
             }
             response.serialize_entry("data", &self.writing.data(&data, &clear))?;
         }
-        if !reply.warnings.is_empty() {
+        // They name the parameters that were not known.
+        if !reply.warnings.is_empty() && !self.elides_data {
             response.serialize_entry("warnings", &reply.warnings)?;
         }
         if let Some(wrap) = &reply.wrap_info {
@@ -333,6 +338,30 @@ impl Entry<'_> {
             ])),
         })
     }
+}
+
+/// Whether a stranger has sent more than is written down for one: names and numbers are not hashed, and
+/// a full disk stops all requests. Whoever has logged in by it hides nothing by padding.
+fn is_excessive(record: &Record<'_>) -> bool {
+    record.caller.is_none()
+        && !matches!(record.side, Side::Response(Ok(Reply { auth: Some(_), .. })))
+        && weigh_members(&record.request.params) > STRANGER_BYTES_MAX
+}
+
+/// Roughly, in bytes, hashed or not.
+fn weigh_members(members: &Map<String, Value>) -> usize {
+    members.iter().map(|(name, value)| name.len() + weigh(value)).sum()
+}
+
+fn weigh(value: &Value) -> usize {
+    HASHED_BYTES
+        + match value {
+            Value::Array(items) => items.iter().map(weigh).sum(),
+            Value::Object(members) => weigh_members(members),
+            Value::Number(number) => number.as_str().len(),
+            Value::String(text) => text.len(),
+            Value::Bool(_) | Value::Null => 0,
+        }
 }
 
 /// How many names instead of which; `key_info` tells of each.
@@ -453,6 +482,12 @@ fn hidden(error: &Error) -> Option<String> {
         other => Some(other.to_string()),
     }
 }
+
+/// As much as the head of a request may have.
+const STRANGER_BYTES_MAX: usize = 64 * 1024;
+
+/// Of a value, with what stands around it.
+const HASHED_BYTES: usize = 80;
 
 const RUNNING_VERSION: &str = concat!("v", env!("CARGO_PKG_VERSION"), "+builtin.vault");
 

@@ -410,3 +410,23 @@ fn jsonx_says_the_same() {
          </json:object>"
     );
 }
+
+#[test]
+fn a_stranger_s_excess_is_not_written_down_unless_it_logs_in() {
+    let long = "1".repeat(STRANGER_BYTES_MAX);
+    let number: Value = long.parse().unwrap();
+    for excess in [json!({ &long: null }), number, json!(vec![""; 1000])] {
+        let mut case = case();
+        case.request.params.insert("more".into(), excess);
+        assert!(case.entry(Side::Request(None))["request"]["data"].is_object());
+        case.caller = None;
+        let warned = Reply::default().warn(long.clone());
+        for entry in [Side::Request(None), Side::Response(Ok(&warned))].map(|side| case.entry(side))
+        {
+            assert_eq!(entry["request"]["data_elided"], true);
+            assert!(entry.to_string().len() < 2000);
+        }
+        let login = Reply { auth: Some(Auth::default().into()), ..Reply::default() };
+        assert!(case.entry(Side::Response(Ok(&login)))["request"]["data"].is_object());
+    }
+}
