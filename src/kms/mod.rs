@@ -25,7 +25,7 @@ use futures_util::future::BoxFuture;
 use metrics::{counter, histogram};
 use serde_json::Value;
 
-use crate::crypto::LockedKey;
+use crate::crypto::{LockedKey, equal};
 use crate::seal::{SealKind, WrappedSealKey};
 use crate::secret::Secret;
 use crate::telemetry::watched;
@@ -66,6 +66,21 @@ pub struct Seal {
     pub kms: Box<dyn Kms>,
 }
 
+impl Seal {
+    /// And unwraps it: who may encrypt need not be allowed to decrypt, which would show at the next start.
+    async fn wrap(&self, key: &LockedKey) -> Result<(String, Vec<u8>), KmsError> {
+        in_time(async {
+            let (id, wrapped) = self.kms.wrap(key).await?;
+            let opened = self.kms.unwrap(&id, &wrapped).await?;
+            if !equal(opened.expose(), key.expose()) {
+                return Err(KmsError::Refused("it unwraps another key".into()));
+            }
+            Ok((id, wrapped))
+        })
+        .await
+    }
+}
+
 /// All seals of the configuration that open by themselves; none where people hold all shares.
 #[derive(Default)]
 pub struct Seals {
@@ -102,7 +117,7 @@ impl Seals {
         for seal in self.enabled() {
             let (summary, errors) =
                 (histogram!("seal.encrypt.time"), counter!("seal.encrypt.error"));
-            let wrapped = watched(summary, errors, in_time(seal.kms.wrap(key))).await;
+            let wrapped = watched(summary, errors, seal.wrap(key)).await;
             counter!("seal.encrypt").increment(wrapped.is_ok().into());
             let (key_id, wrapped) =
                 wrapped.map_err(|error| SealFailure { name: seal.name.clone(), error })?;
@@ -161,14 +176,8 @@ impl Seals {
     pub async fn check(&self) -> Vec<(String, SealKind, Result<(), KmsError>)> {
         let mut all = Vec::new();
         for seal in self.enabled() {
-            let probe = async {
-                let key = LockedKey::generate(&crate::rng::SystemRng);
-                let (id, wrapped) = seal.kms.wrap(&key).await?;
-                let opened = seal.kms.unwrap(&id, &wrapped).await?;
-                let is_same = opened.expose() == key.expose();
-                is_same.then_some(()).ok_or(KmsError::Refused("it unwraps another key".into()))
-            };
-            all.push((seal.name.clone(), seal.kms.kind(), in_time(probe).await));
+            let probe = seal.wrap(&LockedKey::generate(&crate::rng::SystemRng)).await;
+            all.push((seal.name.clone(), seal.kms.kind(), probe.map(drop)));
         }
         all
     }

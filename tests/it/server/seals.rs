@@ -361,3 +361,10 @@ async fn a_key_of_the_barrier_that_has_served_its_time_is_rotated_and_that_is_co
         () = counted => {}
     }
 }
+
+#[tokio::test]
+async fn a_seal_that_cannot_unwrap_is_given_no_key_to_keep() {
+    let service = Arc::new(Service::default());
+    service.is_away.store(true, Ordering::Relaxed);
+    assert!(seals(&service).wrap(&LockedKey::generate(&SystemRng)).await.is_err());
+}
