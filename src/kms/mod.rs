@@ -50,7 +50,7 @@ pub trait Kms: Send + Sync {
     ) -> BoxFuture<'a, Result<LockedKey, KmsError>>;
 
     /// Which key wraps from now on, where that is known without asking.
-    fn current_key_id(&self) -> Option<&str> {
+    fn current_key_id(&self) -> Option<String> {
         None
     }
 }

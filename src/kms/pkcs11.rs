@@ -122,8 +122,8 @@ impl Kms for Pkcs11Seal {
         })
     }
 
-    fn current_key_id(&self) -> Option<&str> {
-        Some(&self.key)
+    fn current_key_id(&self) -> Option<String> {
+        Some(self.key.clone())
     }
 }
 

@@ -87,8 +87,8 @@ impl Kms for StaticSeal {
         })
     }
 
-    fn current_key_id(&self) -> Option<&str> {
-        Some(&self.current.id)
+    fn current_key_id(&self) -> Option<String> {
+        Some(self.current.id.clone())
     }
 }
 

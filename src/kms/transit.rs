@@ -35,6 +35,8 @@ pub struct TransitSeal {
     mount: String,
     /// When the token is to be renewed next; `None`: never.
     renewal: Option<Mutex<Instant>>,
+    /// That which has wrapped last, be it a probe: the key is rotated elsewhere.
+    key_id: Mutex<Option<String>>,
 }
 
 impl TransitSeal {
@@ -52,6 +54,7 @@ impl TransitSeal {
             key_name: options.key_name,
             mount: options.mount_path.trim_matches('/').to_owned(),
             renewal,
+            key_id: Mutex::default(),
         })
     }
 
@@ -111,6 +114,7 @@ impl Kms for TransitSeal {
                 KmsError::Refused("its answer holds no ciphertext of a transit key".into())
             })?;
             let id = format!("{}/{}:{version}", self.mount, self.key_name);
+            *self.key_id.lock().unwrap_or_else(PoisonError::into_inner) = Some(id.clone());
             Ok((id, ciphertext.as_bytes().to_vec()))
         })
     }
@@ -125,6 +129,10 @@ impl Kms for TransitSeal {
             let mut answer = self.ask("decrypt", &json!({ "ciphertext": ciphertext })).await?;
             key_in(&mut answer, "plaintext")
         })
+    }
+
+    fn current_key_id(&self) -> Option<String> {
+        self.key_id.lock().unwrap_or_else(PoisonError::into_inner).clone()
     }
 }
 

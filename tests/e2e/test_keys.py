@@ -461,8 +461,11 @@ class OpenByThemselves(Keys):
         [node] = one.nodes
         self.restart(node).ready()
         self.assertEqual(node.seal_status()["type"], "transit")
+        # A new version of the key is followed, so that the old one may go.
+        self.expect(bao.write("transit/keys/unseal/rotate", {}), 200)
+        self.restart(node).process.wait_for_output("wrapped by the seals")
+        self.expect(bao.write("transit/keys/unseal/config", {"min_decryption_version": 2}), 200)
         # Refused is tried again, as unreachable is.
-        self.expect(bao.write("transit/keys/unseal/config", {"min_decryption_version": 1}), 200)
         self.expect(bao.write("sys/remount", {"from": "transit", "to": "away"}), 200)
         self.restart(node)
         node.process.wait_for_output('still sealed: it is tried again')

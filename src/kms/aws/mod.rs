@@ -193,8 +193,8 @@ impl Kms for AwsKmsSeal {
         })
     }
 
-    fn current_key_id(&self) -> Option<&str> {
-        self.arn.get().map(String::as_str)
+    fn current_key_id(&self) -> Option<String> {
+        self.arn.get().cloned()
     }
 }
 

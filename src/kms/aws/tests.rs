@@ -98,7 +98,7 @@ fn a_request_is_signed_and_its_key_is_named_when_unwrapped() {
         assert_eq!(seal.current_key_id(), None);
         let (id, bytes) = seal.wrap(&key).await.unwrap();
         assert_eq!((id.as_str(), bytes.as_slice()), ("arn:k", b"w".as_slice()));
-        assert_eq!(seal.current_key_id(), Some("arn:k"));
+        assert_eq!(seal.current_key_id().as_deref(), Some("arn:k"));
         assert_eq!(seal.unwrap(&id, &bytes).await.unwrap().expose(), key.expose());
         let asked = service.asked();
         assert!(asked[0].contains("x-amz-target: TrentService.Encrypt"), "{}", asked[0]);
