@@ -129,7 +129,7 @@ impl Client {
     ///
     /// # Errors
     /// [`Error::Api`] where the server answers 400 or more, except those that
-    /// [`Request::accept`] names.
+    /// [`Request::accept`] names; [`Error::Redirect`] where one is not followed.
     pub async fn send(&self, request: &Request) -> Result<Response, Error> {
         let (url, reply) = self.send_with_retries(request).await?;
         let (parts, body) = reply.into_parts();
@@ -151,7 +151,7 @@ impl Client {
     pub async fn open(&self, request: &Request) -> Result<(HeaderMap, Incoming), Error> {
         let (url, reply) = self.send_with_retries(request).await?;
         let (parts, body) = reply.into_parts();
-        if parts.status.as_u16() < 400 {
+        if parts.status.is_success() {
             return Ok((parts.headers, body));
         }
         let body = Limited::new(body, BODY_BYTES_MAX)
@@ -191,13 +191,21 @@ impl Client {
     }
 
     fn judge(&self, request: &Request, response: Response) -> Result<Response, Error> {
-        if response.status.as_u16() < 400 || request.accepts(response.status) {
+        if response.status.is_success() || request.accepts(response.status) {
             return Ok(response);
         }
         Err(self.refusal(request, &response))
     }
 
     fn refusal(&self, request: &Request, response: &Response) -> Error {
+        if response.status.is_redirection() {
+            let location = response.headers.get(header::LOCATION).and_then(|to| to.to_str().ok());
+            let reason = format!(
+                "redirected to {:?}, which was not followed: ask there",
+                location.unwrap_or_default()
+            );
+            return Error::Redirect { url: response.url.clone(), reason };
+        }
         let namespace = self.config.namespace.as_deref();
         let had_token = request.token(self.config.token.as_ref()).is_some();
         Error::Api(Box::new(ApiError::new(request.method(), response, namespace, had_token)))

@@ -49,7 +49,7 @@ fn one_redirect_is_followed_with_token_and_body() {
 
     let response =
         send(&client(standby.address(), |config| config.redirects = Redirects::Refuse), &request);
-    assert_eq!(response.unwrap().status, 307);
+    assert!(matches!(response, Err(Error::Redirect { .. })));
     assert!(leader.seen().is_empty());
 
     let lost = Answer::new(307, "").header("location", format!("{}/v1/x", standby.address()));
