@@ -11,6 +11,7 @@ mod format;
 mod global;
 mod go_text;
 pub mod io;
+mod private_file;
 mod prompt;
 pub mod server;
 mod session;

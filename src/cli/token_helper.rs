@@ -1,9 +1,8 @@
 //! Where the token of the last login is kept: `~/.vault-token`, or a program that `~/.vault`
 //! names.
 
-use std::fs::{self, OpenOptions};
+use std::fs;
 use std::io::{self, Write as _};
-use std::os::unix::fs::{OpenOptionsExt as _, PermissionsExt as _};
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 
@@ -74,10 +73,7 @@ fn write_private(path: &Path, token: &str) -> io::Result<()> {
     let mut beside = path.as_os_str().to_owned();
     beside.push(format!(".{}", std::process::id()));
     let beside = PathBuf::from(beside);
-    let mut file =
-        OpenOptions::new().write(true).create(true).truncate(true).mode(0o600).open(&beside)?;
-    // `mode` counts only where the file is new.
-    file.set_permissions(fs::Permissions::from_mode(0o600))?;
+    let mut file = super::private_file::create(&beside)?;
     file.write_all(token.as_bytes())?;
     drop(file);
     fs::rename(&beside, path)

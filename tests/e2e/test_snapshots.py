@@ -62,6 +62,15 @@ class Schedules(Case):
             **more,
         )
 
+    def test_a_snapshot_by_hand_neither_writes_through_a_link_nor_replaces_one(self):
+        client = Client(harness.STRONGROOM, self.cluster.active(), self.folder)
+        (client.home / "other").write_text("precious")
+        for link in ("saved.partial", "link"):
+            (client.home / link).symlink_to("other")
+        for target, status in (("saved", 0), ("link", 1)):
+            self.assertEqual(client.run("operator", "raft", "snapshot", "save", target).status, status)
+            self.assertEqual((client.home / "link").read_bytes(), b"precious")
+
     def keys(self, bucket):
         return [one["Key"] for one in self.s3.list_objects_v2(Bucket=bucket).get("Contents", [])]
 

@@ -1,8 +1,8 @@
 //! The archive, or the folder, that what was gathered goes into.
 
-use std::fs::{self, DirBuilder, File, OpenOptions};
+use std::fs::{self, DirBuilder};
 use std::io::{self, Write as _};
-use std::os::unix::fs::{DirBuilderExt as _, OpenOptionsExt as _};
+use std::os::unix::fs::DirBuilderExt as _;
 use std::path::{Path, PathBuf};
 
 use flate2::Compression;
@@ -11,6 +11,7 @@ use serde_json::{Value, json};
 
 use super::capture::Captures;
 use crate::cli::failure::Failure;
+use crate::cli::private_file;
 
 pub(super) struct Bundle {
     /// Of the archive or the folder.
@@ -65,8 +66,10 @@ impl Bundle {
         partial.push(".partial");
         let partial = PathBuf::from(partial);
         let written = || -> io::Result<()> {
-            let mut archive =
-                tar::Builder::new(GzEncoder::new(new_file(&partial)?, Compression::default()));
+            let mut archive = tar::Builder::new(GzEncoder::new(
+                private_file::create(&partial)?,
+                Compression::default(),
+            ));
             for (name, bytes) in files {
                 let mut header = tar::Header::new_gnu();
                 header.set_size(bytes.len() as u64);
@@ -88,14 +91,10 @@ impl Bundle {
     fn folder(&self, files: &[(String, Vec<u8>)]) -> io::Result<()> {
         DirBuilder::new().mode(0o700).create(&self.path)?;
         for (name, bytes) in files {
-            new_file(&self.path.join(name))?.write_all(bytes)?;
+            private_file::create(&self.path.join(name))?.write_all(bytes)?;
         }
         Ok(())
     }
-}
-
-fn new_file(path: &Path) -> io::Result<File> {
-    OpenOptions::new().write(true).create(true).truncate(true).mode(0o600).open(path)
 }
 
 /// `index.json` first.

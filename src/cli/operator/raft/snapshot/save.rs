@@ -1,6 +1,5 @@
 //! `operator raft snapshot save`
 
-use std::os::unix::fs::OpenOptionsExt as _;
 use std::path::{Path, PathBuf};
 
 use http_body_util::BodyExt as _;
@@ -12,6 +11,7 @@ use super::archive;
 use super::progress::Progress;
 use crate::backup::BYTES_HEADER;
 use crate::cli::failure::{Failure, REMOTE};
+use crate::cli::private_file;
 use crate::cli::session::Session;
 use crate::client::{GET, Request};
 
@@ -32,6 +32,10 @@ pub(in crate::cli) async fn save(
     let failed_here = |error: std::io::Error| {
         Failure::local(format!("Error writing the snapshot to {}: {error}", path.display()))
     };
+    // It is replaced, not written to: think of `/dev/stdout`.
+    if path.symlink_metadata().is_ok_and(|there| !there.is_file()) {
+        return Err(failed_here(std::io::Error::other("name a file: no link, pipe or device")));
+    }
     let failed = |error| Failure::during("Error taking the snapshot", error);
     let request = Request::new(GET, "sys/storage/raft/snapshot");
     let (headers, body) = session.client()?.open(&request).await.map_err(failed)?;
@@ -89,9 +93,7 @@ async fn receive(
     let failed_here = |error: std::io::Error| {
         Failure::local(format!("Error writing the snapshot to {}: {error}", partial.display()))
     };
-    let mut options = std::fs::OpenOptions::new();
-    options.write(true).create(true).truncate(true).mode(0o600);
-    let mut file = fs::OpenOptions::from(options).open(partial).await.map_err(failed_here)?;
+    let mut file = fs::File::from_std(private_file::create(partial).map_err(failed_here)?);
     let mut progress = Progress::new(session, "Saving the snapshot");
     let mut received = 0_u64;
     while let Some(frame) = body.frame().await {
