@@ -132,10 +132,10 @@ fn certificates() -> Vec<Route> {
         Route::new("sign/{role}", "Sign a request by a role's rules.").write(sign::sign),
         Route::new("issuer/{issuer_ref}/sign/{role}", "Sign a request by a role's rules.")
             .write(sign::sign),
-        Route::new("sign-verbatim", "Sign a request as it is.").write(sign::sign_verbatim),
+        Route::new("sign-verbatim", "Sign a request as it is.").write(sign::sign_without_role),
         Route::new("sign-verbatim/{role}", "Sign a request as it is.").write(sign::sign_verbatim),
         Route::new("issuer/{issuer_ref}/sign-verbatim", "Sign a request as it is.")
-            .write(sign::sign_verbatim),
+            .write(sign::sign_without_role),
         Route::new("issuer/{issuer_ref}/sign-verbatim/{role}", "Sign a request as it is.")
             .write(sign::sign_verbatim),
         Route::new("revoke", "Revoke a certificate.").write(crl::revoke),

@@ -19,7 +19,7 @@ type Texts = Vec<String>;
 #[derive(Default, Deserialize, JsonSchema)]
 #[serde(default)]
 pub(super) struct Ask {
-    /// By whose rules.
+    /// By whose rules, where the path says so.
     role: Option<String>,
     /// Who signs, where the path says so.
     issuer_ref: Option<String>,
@@ -97,6 +97,13 @@ pub(super) async fn sign(call: &mut Call<'_>, ask: Ask) -> Result<Reply, Error> 
     let validity = validity(call, &role, ask.ttl, ask.not_after.as_deref(), &signer)?;
     let plan = Plan { subject, public_key: request.public_key, names, verbatim: None, validity };
     finish(call, &role, &ask, &signer, plan, output, None)
+}
+
+/// Where the path names no role, a body chooses none: policies grant roles by their paths.
+pub(super) async fn sign_without_role(call: &mut Call<'_>, ask: Ask) -> Result<Reply, Error> {
+    let is_named = ask.role.as_ref().is_some_and(|name| !name.is_empty());
+    let reply = sign_verbatim(call, Ask { role: None, ..ask }).await?;
+    Ok(if is_named { reply.warn("the role field was ignored: name it in the path") } else { reply })
 }
 
 /// What the request says, but for what its issuer decides on. A role gives times alone.

@@ -14,5 +14,6 @@ mod pki_extensions;
 mod pki_foreign;
 mod pki_issuers;
 mod pki_lists;
+mod pki_rules;
 mod transit;
 mod transit_limits;
