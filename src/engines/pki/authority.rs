@@ -28,7 +28,7 @@ pub(super) struct Ask {
     issuer_ref: Option<String>,
     /// A request in PEM, to sign.
     csr: Option<String>,
-    /// Take subject and names of the request.
+    /// Take subject, names, name constraints and extended key usages of the request.
     use_csr_values: bool,
     common_name: Option<String>,
     alt_names: Texts,
@@ -56,6 +56,9 @@ pub(super) struct Ask {
     max_path_length: Option<i64>,
     #[serde(flatten)]
     name_constraints: NameConstraints,
+    /// What the certificates below it may be for.
+    ext_key_usage: Texts,
+    ext_key_usage_oids: Texts,
     signature_bits: i64,
     use_pss: bool,
     ou: Texts,
@@ -113,6 +116,16 @@ impl Ask {
             names.insert(0, name);
         }
         Ok(names)
+    }
+
+    /// Which names it may certify, and what for. Parameters win over the request.
+    fn restrictions(&self, request: Option<&Request>) -> Result<Vec<Extension>, Error> {
+        let request = request.filter(|_| self.use_csr_values);
+        let names =
+            self.name_constraints.extension()?.or_else(|| request?.name_constraints.clone());
+        let purposes = usage::of_authority(&self.ext_key_usage, &self.ext_key_usage_oids)?;
+        let asked = || request?.extensions.iter().find(|one| one.is_of(der::EXTENDED_KEY_USAGE));
+        Ok(names.into_iter().chain(purposes.or_else(|| asked().cloned())).collect())
     }
 
     fn path_length(&self) -> Result<Option<u32>, Error> {
@@ -195,7 +208,7 @@ pub(super) async fn generate_root(call: &mut Call<'_>, ask: Ask) -> Result<Reply
     let manner = ask.manner()?;
     let (names, validity) = (ask.names()?, ask.validity(call)?);
     let constraints = der::basic_constraints(true, ask.path_length()?);
-    let name_constraints = ask.name_constraints.extension()?;
+    let restrictions = ask.restrictions(None)?;
     check_issuer_name(call, &ask.issuer_name)?;
     let owner = subject_key(call, &ask).await?;
     let key = owner.key.get();
@@ -210,7 +223,7 @@ pub(super) async fn generate_root(call: &mut Call<'_>, ask: Ask) -> Result<Reply
     let mut issuer = new_issuer(call, &ask.issuer_name, &owner.id, &[]);
     urls::of_issuer(call, &issuer.id)?.write(&mut extensions);
     write_names(&mut extensions, &names);
-    extensions.extend(name_constraints);
+    extensions.extend(restrictions);
     let serial = certificate::serial(call.rng);
     let to_be_signed = der::Certificate {
         serial: &serial,
@@ -283,6 +296,7 @@ pub(super) async fn generate_intermediate(call: &mut Call<'_>, ask: Ask) -> Resu
         extensions.push(der::basic_constraints(true, None));
     }
     write_names(&mut extensions, &names);
+    extensions.extend(usage::of_authority(&ask.ext_key_usage, &ask.ext_key_usage_oids)?);
     let to_be_signed = der::request(&ask.subject(), &key.public_key()?, &extensions);
     let request = output.request(&key.signed(manner, &to_be_signed)?);
     let mut data = Map::from_iter([("key_id".to_owned(), Value::from(owner.id))]);
@@ -342,7 +356,7 @@ pub(super) async fn sign_intermediate(call: &mut Call<'_>, ask: Ask) -> Result<R
     ];
     urls::of_issuer(call, &signer.issuer.id)?.write(&mut extensions);
     write_names(&mut extensions, &names);
-    extensions.extend(ask.name_constraints.extension()?);
+    extensions.extend(ask.restrictions(Some(&request))?);
     let serial = certificate::serial(call.rng);
     let to_be_signed = der::Certificate {
         serial: &serial,

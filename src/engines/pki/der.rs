@@ -405,7 +405,7 @@ pub(super) fn name_constraints(permitted: &[Subtree], excluded: &[Subtree]) -> E
             }
         });
     });
-    Extension { oid: vec![2, 5, 29, 30], critical: true, value }
+    Extension { oid: NAME_CONSTRAINTS.to_vec(), critical: true, value }
 }
 
 /// As it stands in a request, for what is signed as it is.
@@ -514,6 +514,7 @@ pub(super) const LAST_SECOND: i64 = 253_402_300_799;
 
 pub(super) const KEY_USAGE: &[u64] = &[2, 5, 29, 15];
 pub(super) const EXTENDED_KEY_USAGE: &[u64] = &[2, 5, 29, 37];
+pub(super) const NAME_CONSTRAINTS: &[u64] = &[2, 5, 29, 30];
 const EXTENSION_REQUEST: &[u64] = &[1, 2, 840, 113_549, 1, 9, 14];
 const SUBJECT_ALTERNATIVE_NAME: &[u64] = &[2, 5, 29, 17];
 

@@ -24,6 +24,8 @@ pub(super) struct Request {
     pub(super) public_key: Vec<u8>,
     /// All but those that its issuer decides on.
     pub(super) extensions: Vec<Extension>,
+    /// For an authority alone.
+    pub(super) name_constraints: Option<Extension>,
 }
 
 impl Request {
@@ -53,7 +55,7 @@ impl Request {
                 "request signature invalid: it must be signed by its own key",
             ));
         }
-        let (mut names, mut extensions) = (Vec::new(), Vec::new());
+        let (mut names, mut extensions, mut name_constraints) = (Vec::new(), Vec::new(), None);
         for attribute in info.iter_attributes() {
             let ParsedCriAttribute::ExtensionRequest(asked) = attribute.parsed_attribute() else {
                 continue;
@@ -65,7 +67,10 @@ impl Request {
                         names.push(general_name(name)?);
                     }
                 }
-                if !DECIDED_BY_ISSUER.contains(&oid.as_slice()) {
+                if oid == der::NAME_CONSTRAINTS {
+                    name_constraints =
+                        Some(der::verbatim(oid, extension.critical, extension.value));
+                } else if !DECIDED_BY_ISSUER.contains(&oid.as_slice()) {
                     extensions.push(der::verbatim(oid, extension.critical, extension.value));
                 }
             }
@@ -78,6 +83,7 @@ impl Request {
             names,
             public_key: info.subject_pki.raw.to_vec(),
             extensions,
+            name_constraints,
         })
     }
 }
@@ -281,7 +287,6 @@ fn check_other(role: &Role, oid: &[u64], value: &str) -> Result<(), Error> {
 const DECIDED_BY_ISSUER: &[&[u64]] = &[
     &[2, 5, 29, 14],
     &[2, 5, 29, 19],
-    &[2, 5, 29, 30],
     &[2, 5, 29, 31],
     &[2, 5, 29, 35],
     &[2, 5, 29, 36],

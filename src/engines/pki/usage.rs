@@ -1,6 +1,6 @@
 //! What a key may be used for, by the names that Vault (and Go) give it.
 
-use super::der::{self, Oid};
+use super::der::{self, Extension, Oid};
 use super::role::Role;
 use crate::request::Error;
 
@@ -41,6 +41,19 @@ pub(super) fn extended(role: &Role) -> Result<Vec<Oid>, Error> {
         }
     }
     Ok(oids)
+}
+
+/// `None` where an authority is for anything.
+///
+/// # Errors
+/// [`Error::BadRequest`] where one is not known: left out, it could lift the restriction.
+pub(super) fn of_authority(names: &[String], oids: &[String]) -> Result<Option<Extension>, Error> {
+    if let Some(name) = unknown(&[], names).next() {
+        return Err(Error::BadRequest(format!("{name:?} is no extended key usage that is known")));
+    }
+    let named = names.iter().filter_map(|name| purpose(name)).map(Ok);
+    let all: Vec<Oid> = named.chain(oids.iter().map(|text| oid(text))).collect::<Result<_, _>>()?;
+    Ok((!all.is_empty()).then(|| der::extended_key_usage(&all)))
 }
 
 fn purpose(name: &str) -> Option<Oid> {

@@ -1,9 +1,10 @@
 //! What roles, issuers and requests restrict holds in what is signed.
 
-use rcgen::{CertificateParams, DnType, KeyPair};
+use rcgen::{CertificateParams, CustomExtension, DnType, ExtendedKeyUsagePurpose, KeyPair};
 use serde_json::{Value, json};
+use x509_parser::parse_x509_certificate;
 
-use super::pki::{ready, write};
+use super::pki::{der, ready, refused, write};
 
 const HOST: &str = "a.example.com";
 
@@ -12,6 +13,14 @@ fn csr(change: impl FnOnce(&mut CertificateParams)) -> Value {
     params.distinguished_name.push(DnType::CommonName, HOST);
     change(&mut params);
     params.serialize_request(&KeyPair::generate().unwrap()).unwrap().pem().unwrap().into()
+}
+
+/// The value of the one extension with this identifier; empty where there is none.
+fn extension(signed: &Value, oid: &str) -> Vec<u8> {
+    let der = der(&signed["certificate"]);
+    let (_, parsed) = parse_x509_certificate(&der).unwrap();
+    let found = parsed.get_extension_unique(&oid.parse().unwrap()).unwrap();
+    found.map(|one| one.value.to_vec()).unwrap_or_default()
 }
 
 #[test]
@@ -23,4 +32,34 @@ fn only_the_path_names_the_role_of_sign_verbatim() {
         assert_eq!(write(&server, path, &ask)["expiration"], 1_700_000_600, "{path}");
         assert_eq!(write(&server, &format!("{path}/short"), &ask)["expiration"], 1_700_000_060);
     }
+}
+
+#[test]
+fn an_intermediate_is_restricted_by_parameters_or_else_by_its_request() {
+    let server = ready();
+    let permits = |name| vec![48, 7, 160, 5, 48, 3, 130, 1, name];
+    let purpose = |number| vec![48, 10, 6, 8, 43, 6, 1, 5, 5, 7, 3, number];
+    let csr = csr(|params| {
+        params.extended_key_usages = vec![ExtendedKeyUsagePurpose::ClientAuth];
+        params.custom_extensions =
+            vec![CustomExtension::from_oid_content(&[2, 5, 29, 30], permits(b'a'))];
+    });
+    for (uses_csr, domains, purposes, expected) in [
+        (false, None, None, [vec![], vec![]]),
+        (false, None, Some("ServerAuth"), [vec![], purpose(1)]),
+        (true, None, None, [permits(b'a'), purpose(2)]),
+        (true, Some("b"), Some("ServerAuth"), [permits(b'b'), purpose(1)]),
+    ] {
+        let ask = json!({
+            "csr": csr, "common_name": "i", "use_csr_values": uses_csr,
+            "permitted_dns_domains": domains, "ext_key_usage": purposes,
+        });
+        let signed = write(&server, "root/sign-intermediate", &ask);
+        assert_eq!(
+            ["2.5.29.30", "2.5.29.37"].map(|oid| extension(&signed, oid)),
+            expected,
+            "{ask}"
+        );
+    }
+    refused(&server, "root/generate/internal", &json!({"ext_key_usage": "Client"}));
 }
