@@ -4,13 +4,14 @@ use std::sync::Arc;
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
+use serde_json::Value;
 
 use super::key::{Kind, Manner};
 use super::{issuer, policies, sans, usage};
 use crate::clock::Timestamp;
 use crate::framework::{Call, NoParams, Seconds};
 use crate::policy;
-use crate::request::{Error, Reply};
+use crate::request::{Error, Params, Reply};
 
 /// One list of fields, for the record, what is written and what is shown.
 macro_rules! role {
@@ -38,6 +39,12 @@ macro_rules! role {
             /// What is not given stays.
             fn change(&mut self, input: Write) {
                 $(if let Some(value) = input.$field { self.$field = value; })*
+            }
+
+            /// What is `null` takes its usual value again (RFC 7396).
+            fn reset(&mut self, params: &Params) {
+                let is_null = |name: &str| params.get(name).is_some_and(Value::is_null);
+                $(if is_null(stringify!($field)) { self.$field = $default; })*
             }
         }
     };
@@ -271,9 +278,10 @@ pub(super) async fn patch(call: &mut Call<'_>, input: Write) -> Result<Reply, Er
 
 fn save(call: &mut Call<'_>, mut role: Role, input: Write) -> Result<Reply, Error> {
     let name = input.name.clone();
-    let changes_kind = input.key_type.is_some() && input.key_bits.is_none();
+    let (kind, has_bits) = (role.key_type.clone(), input.key_bits.is_some());
+    role.reset(&call.request.params);
     role.change(input);
-    if changes_kind {
+    if role.key_type != kind && !has_bits {
         role.key_bits = 0;
     }
     role.fill_in()?;

@@ -2,9 +2,11 @@
 
 use rcgen::{CertificateParams, CustomExtension, DnType, ExtendedKeyUsagePurpose, KeyPair};
 use serde_json::{Value, json};
+use strongroom::request::Operation;
 use x509_parser::parse_x509_certificate;
 
-use super::pki::{der, ready, refused, write};
+use super::pki::{data, der, ready, refused, write};
+use crate::harness::Server;
 
 const HOST: &str = "a.example.com";
 
@@ -21,6 +23,10 @@ fn extension(signed: &Value, oid: &str) -> Vec<u8> {
     let (_, parsed) = parse_x509_certificate(&der).unwrap();
     let found = parsed.get_extension_unique(&oid.parse().unwrap()).unwrap();
     found.map(|one| one.value.to_vec()).unwrap_or_default()
+}
+
+fn patch(server: &Server, path: &str, body: &Value) -> Value {
+    data(server.send(Operation::Patch, &format!("pki/{path}"), body, &server.root).unwrap())
 }
 
 #[test]
@@ -62,4 +68,18 @@ fn an_intermediate_is_restricted_by_parameters_or_else_by_its_request() {
         );
     }
     refused(&server, "root/generate/internal", &json!({"ext_key_usage": "Client"}));
+}
+
+#[test]
+fn a_patch_resets_what_is_null_and_keeps_the_bits_of_the_same_key_type() {
+    let server = ready();
+    write(&server, "roles/r", &json!({"key_bits": 4096, "allow_any_name": true}));
+    for (body, field, expected) in [
+        (json!({"key_type": "rsa"}), "key_bits", json!(4096)),
+        (json!({"allow_any_name": null}), "allow_any_name", json!(false)),
+        (json!({"key_type": "ec"}), "key_bits", json!(256)),
+        (json!({"key_type": null}), "key_bits", json!(2048)),
+    ] {
+        assert_eq!(patch(&server, "roles/r", &body)[field], expected, "{body}");
+    }
 }
