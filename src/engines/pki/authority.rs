@@ -12,7 +12,7 @@ use super::der::{self, Extension, GeneralName};
 use super::issuer::{self, Facts, Issuer, Signer, StoredKey};
 use super::key::{Kind, Manner, PrivateKey, key_identifier};
 use super::sans::{self, Request};
-use super::{crl, list, urls, usage};
+use super::{crl, list, subject, urls, usage};
 use crate::clock::Timestamp;
 use crate::framework::{Call, Seconds};
 use crate::request::{Error, Reply};
@@ -82,19 +82,20 @@ impl Ask {
         Ok(manner)
     }
 
-    fn subject(&self) -> Vec<u8> {
+    /// In Go's order, as Vault writes names.
+    fn subject(&self) -> Vec<der::Attribute> {
         let one = |text: &str| if text.is_empty() { Vec::new() } else { vec![text.to_owned()] };
-        der::name(&[
+        vec![
             (der::COUNTRY, self.country.clone()),
-            (der::ORGANIZATION, self.organization.clone()),
-            (der::ORGANIZATIONAL_UNIT, self.ou.clone()),
-            (der::LOCALITY, self.locality.clone()),
             (der::PROVINCE, self.province.clone()),
+            (der::LOCALITY, self.locality.clone()),
             (der::STREET_ADDRESS, self.street_address.clone()),
             (der::POSTAL_CODE, self.postal_code.clone()),
+            (der::ORGANIZATION, self.organization.clone()),
+            (der::ORGANIZATIONAL_UNIT, self.ou.clone()),
             (der::COMMON_NAME, one(self.common_name.as_deref().unwrap_or_default())),
             (der::SERIAL_NUMBER, one(&self.serial_number)),
-        ])
+        ]
     }
 
     /// A common name that is a host's is an alternative name too.
@@ -212,7 +213,8 @@ pub(super) async fn generate_root(call: &mut Call<'_>, ask: Ask) -> Result<Reply
     check_issuer_name(call, &ask.issuer_name)?;
     let owner = subject_key(call, &ask).await?;
     let key = owner.key.get();
-    let (subject, public_key) = (ask.subject(), key.public_key()?);
+    let public_key = key.public_key()?;
+    let subject = subject::of_authority(call, &ask.subject(), &public_key, None)?;
     let id = key_identifier(&public_key)?;
     let mut extensions = vec![
         der::key_usage(usage::AUTHORITY),
@@ -297,7 +299,9 @@ pub(super) async fn generate_intermediate(call: &mut Call<'_>, ask: Ask) -> Resu
     }
     write_names(&mut extensions, &names);
     extensions.extend(usage::of_authority(&ask.ext_key_usage, &ask.ext_key_usage_oids)?);
-    let to_be_signed = der::request(&ask.subject(), &key.public_key()?, &extensions);
+    let public_key = key.public_key()?;
+    let subject = subject::of_authority(call, &ask.subject(), &public_key, None)?;
+    let to_be_signed = der::request(&subject, &public_key, &extensions);
     let request = output.request(&key.signed(manner, &to_be_signed)?);
     let mut data = Map::from_iter([("key_id".to_owned(), Value::from(owner.id))]);
     let mut text = request;
@@ -346,7 +350,8 @@ pub(super) async fn sign_intermediate(call: &mut Call<'_>, ask: Ask) -> Result<R
     let (subject, names) = if ask.use_csr_values {
         (request.subject.clone(), request.names.clone())
     } else {
-        (ask.subject(), ask.names()?)
+        let requested = Some(request.subject.as_slice());
+        (subject::of_authority(call, &ask.subject(), &request.public_key, requested)?, ask.names()?)
     };
     let mut extensions = vec![
         der::key_usage(usage::AUTHORITY),

@@ -19,6 +19,7 @@ mod resign;
 mod role;
 mod sans;
 mod sign;
+mod subject;
 mod tidy;
 mod urls;
 mod usage;

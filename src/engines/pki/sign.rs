@@ -238,12 +238,12 @@ fn subject(role: &Role, ask: &Ask, common_name: &str) -> Result<Vec<u8>, Error> 
     }
     Ok(der::name(&[
         (der::COUNTRY, role.country.clone()),
-        (der::ORGANIZATION, role.organization.clone()),
-        (der::ORGANIZATIONAL_UNIT, role.ou.clone()),
-        (der::LOCALITY, role.locality.clone()),
         (der::PROVINCE, role.province.clone()),
+        (der::LOCALITY, role.locality.clone()),
         (der::STREET_ADDRESS, role.street_address.clone()),
         (der::POSTAL_CODE, role.postal_code.clone()),
+        (der::ORGANIZATION, role.organization.clone()),
+        (der::ORGANIZATIONAL_UNIT, role.ou.clone()),
         (der::COMMON_NAME, one(common_name)),
         (der::SERIAL_NUMBER, one(&serial_number)),
         (der::USER_ID, user_ids),

@@ -1,11 +1,14 @@
 //! What roles, issuers and requests restrict holds in what is signed.
 
-use rcgen::{CertificateParams, CustomExtension, DnType, ExtendedKeyUsagePurpose, KeyPair};
+use rcgen::{
+    BasicConstraints, CertificateParams, CustomExtension, DistinguishedName, DnType, DnValue,
+    ExtendedKeyUsagePurpose, IsCa, KeyPair,
+};
 use serde_json::{Value, json};
 use strongroom::request::Operation;
 use x509_parser::parse_x509_certificate;
 
-use super::pki::{data, der, ready, refused, write};
+use super::pki::{data, der, ready, refused, server, write};
 use crate::harness::Server;
 
 const HOST: &str = "a.example.com";
@@ -27,6 +30,10 @@ fn extension(signed: &Value, oid: &str) -> Vec<u8> {
 
 fn patch(server: &Server, path: &str, body: &Value) -> Value {
     data(server.send(Operation::Patch, &format!("pki/{path}"), body, &server.root).unwrap())
+}
+
+fn subject(signed: &Value) -> String {
+    parse_x509_certificate(&der(&signed["certificate"])).unwrap().1.subject().to_string()
 }
 
 #[test]
@@ -82,4 +89,36 @@ fn a_patch_resets_what_is_null_and_keeps_the_bits_of_the_same_key_type() {
     ] {
         assert_eq!(patch(&server, "roles/r", &body)[field], expected, "{body}");
     }
+}
+
+#[test]
+fn subjects_are_in_the_order_of_go() {
+    let server = ready();
+    let ask = json!({
+        "common_name": "n", "country": "US", "province": "s", "locality": "l", "organization": "o",
+        "ou": "u", "key_type": "ec", "allow_any_name": true, "ttl": "1h",
+    });
+    write(&server, "roles/r", &ask);
+    for path in ["issue/r", "root/generate/internal"] {
+        assert_eq!(subject(&write(&server, path, &ask)), "C=US, ST=s, L=l, O=o, OU=u, CN=n");
+    }
+}
+
+#[test]
+fn an_authority_that_is_certified_again_keeps_its_subject() {
+    let (server, key) = (server(), KeyPair::generate().unwrap());
+    let mut params = CertificateParams::default();
+    params.is_ca = IsCa::Ca(BasicConstraints::Unconstrained);
+    params.distinguished_name = DistinguishedName::new();
+    for kind in [DnType::OrganizationName, DnType::LocalityName, DnType::CommonName] {
+        params.distinguished_name.push(kind, DnValue::PrintableString("a".try_into().unwrap()));
+    }
+    let bundle = params.self_signed(&key).unwrap().pem() + &key.serialize_pem();
+    write(&server, "config/ca", &json!({"pem_bundle": bundle}));
+    let mut ask = json!({"common_name": "a", "organization": "a", "locality": "a"});
+    assert_eq!(subject(&write(&server, "root/generate/existing", &ask)), "O=a, L=a, CN=a");
+    ask["csr"] = write(&server, "intermediate/cross-sign", &ask)["csr"].take();
+    assert_eq!(subject(&write(&ready(), "root/sign-intermediate", &ask)), "O=a, L=a, CN=a");
+    ask["common_name"] = "b".into();
+    assert_eq!(subject(&write(&server, "root/generate/existing", &ask)), "L=a, O=a, CN=b");
 }

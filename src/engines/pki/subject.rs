@@ -1,0 +1,53 @@
+//! The name of an authority that is certified again. Its certificates name it byte for byte.
+
+use x509_parser::prelude::FromDer as _;
+use x509_parser::x509::X509Name;
+
+use super::der::{self, Attribute};
+use super::issuer;
+use crate::framework::Call;
+use crate::request::Error;
+
+/// As an issuer of this key has these attributes, else in their order. `requested` is a request's
+/// subject, which tells how the authority of another mount is named.
+///
+/// # Errors
+/// Where the store cannot be read.
+pub(super) fn of_authority(
+    call: &mut Call<'_>,
+    attributes: &[Attribute],
+    public_key: &[u8],
+    requested: Option<&[u8]>,
+) -> Result<Vec<u8>, Error> {
+    let name = der::name(attributes);
+    let default = issuer::defaults(call)?.issuer;
+    let mut known = [issuer::all(call)?, issuer::former(call)?].concat();
+    known.sort_by_key(|one| one.id != default);
+    for one in known {
+        let facts = one.facts()?;
+        if facts.public_key == public_key && values(&facts.subject) == values(&name) {
+            return Ok(facts.subject);
+        }
+    }
+    // No other order is taken of a request: whoever signs decides on the name.
+    let mut older = attributes.to_vec();
+    older.sort_by_key(|(oid, _)| {
+        OLDER_ORDER.iter().position(|one| one == oid).unwrap_or(usize::MAX)
+    });
+    let older = der::name(&older);
+    Ok(if requested == Some(older.as_slice()) { older } else { name })
+}
+
+/// Whatever their order and their type of text.
+fn values(name: &[u8]) -> Option<Vec<(String, Vec<u8>)>> {
+    let (_, name) = X509Name::from_der(name).ok()?;
+    let all = name.iter_attributes();
+    let mut all: Vec<_> =
+        all.map(|one| (one.attr_type().to_id_string(), one.as_slice().to_vec())).collect();
+    all.sort_unstable();
+    Some(all)
+}
+
+/// What the names of authorities begin with that older versions made.
+const OLDER_ORDER: &[&[u64]] =
+    &[der::COUNTRY, der::ORGANIZATION, der::ORGANIZATIONAL_UNIT, der::LOCALITY];
