@@ -76,7 +76,7 @@ pub(super) fn stored(call: &mut Call<'_>, serial: &[u8], der: &[u8]) -> Result<(
 /// From which second to which, within what role, mount and issuer allow.
 ///
 /// # Errors
-/// [`Error::BadRequest`] where it would outlive its issuer, who does not allow that.
+/// [`Error::BadRequest`] where it would outlive the role's bound, or an issuer who does not allow that.
 pub(super) fn validity(
     call: &Call<'_>,
     role: &Role,
@@ -87,7 +87,8 @@ pub(super) fn validity(
     let own = Times { ttl: role.ttl, max_ttl: role.max_ttl, not_after: &role.not_after };
     let mut validity = times(call, &own, ttl, not_after, role.not_before_duration)?;
     // What the role's owner wrote stands; whoever asks gets no more than by a time to live.
-    if role.not_after.is_empty() && not_after.is_some_and(|text| !text.is_empty()) {
+    let is_asked = role.not_after.is_empty() && not_after.is_some_and(|text| !text.is_empty());
+    if is_asked {
         let latest = call.now.seconds().saturating_add(own.max(call));
         if validity.not_after.seconds() > latest {
             validity.not_after = Timestamp::from_seconds(latest);
@@ -111,6 +112,21 @@ pub(super) fn validity(
                 )));
             }
         }
+    }
+    let bound = role.not_after_bound.as_str();
+    let is_beyond = match bound {
+        "" | "permit" => false,
+        "forbid" => is_asked,
+        "ttl-limited" => {
+            is_asked && validity.not_after > times(call, &own, None, None, Seconds(0))?.not_after
+        }
+        latest => validity.not_after > parse_time(latest)?,
+    };
+    if is_beyond {
+        return Err(Error::BadRequest(format!(
+            "not_after_bound is set to {bound}: a notAfter of {} cannot be asked for",
+            validity.not_after.rfc3339_seconds()
+        )));
     }
     Ok(validity)
 }

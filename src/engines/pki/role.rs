@@ -1,5 +1,6 @@
 //! `roles/`: what may be asked of an issuer, and what its certificates say.
 
+use std::net::IpAddr;
 use std::sync::Arc;
 
 use schemars::JsonSchema;
@@ -10,6 +11,7 @@ use super::key::{Kind, Manner};
 use super::{issuer, policies, sans, usage};
 use crate::clock::Timestamp;
 use crate::framework::{Call, NoParams, Seconds};
+use crate::network::Network;
 use crate::policy;
 use crate::request::{Error, Params, Reply};
 
@@ -70,6 +72,8 @@ role! {
     allowed_domains: Texts = Vec::new(),
     /// `{{identity.…}}` in domains stands for the caller's.
     allowed_domains_template: bool = false,
+    /// Ranges that addresses must be in; none: any.
+    allowed_ip_sans_cidr: Texts = Vec::new(),
     /// `oid;utf8:pattern`, or `*`.
     allowed_other_sans: Texts = Vec::new(),
     /// Patterns of serial numbers in the subject.
@@ -108,6 +112,8 @@ role! {
     no_store: bool = false,
     /// RFC 3339, instead of a time to live.
     not_after: String = String::new(),
+    /// Of a request's `not_after`: `permit`, `forbid` or `ttl-limited`; or the latest end, RFC 3339.
+    not_after_bound: String = "permit".into(),
     /// Certificates are valid since so long ago.
     not_before_duration: Seconds = Seconds(30),
     organization: Texts = Vec::new(),
@@ -151,6 +157,11 @@ impl Role {
         }
     }
 
+    pub(super) fn has_in_range(&self, address: IpAddr) -> bool {
+        let mut ranges = self.allowed_ip_sans_cidr.iter().flat_map(|text| text.parse::<Network>());
+        self.allowed_ip_sans_cidr.is_empty() || ranges.any(|range| range.contains(address))
+    }
+
     fn check(&self) -> Result<(), Error> {
         self.manner().check()?;
         for (seconds, name) in [
@@ -182,6 +193,18 @@ impl Role {
                     Error::BadRequest(format!("error parsing allowed_other_sans: {why}"))
                 })?;
             }
+        }
+        for range in &self.allowed_ip_sans_cidr {
+            range.parse::<Network>().map_err(|why| {
+                Error::BadRequest(format!("error parsing allowed_ip_sans_cidr: {why}"))
+            })?;
+        }
+        if !matches!(self.not_after_bound.as_str(), "" | "permit" | "forbid" | "ttl-limited")
+            && parse_time(&self.not_after_bound).is_err()
+        {
+            return Err(Error::bad_request(
+                "not_after_bound must be `permit`, `forbid`, `ttl-limited` or a time",
+            ));
         }
         if !self.not_after.is_empty() {
             parse_time(&self.not_after)?;

@@ -240,6 +240,11 @@ pub(super) fn check(role: &Role, names: &[GeneralName], display_name: &str) -> R
                      {address}"
                 )));
             }
+            GeneralName::Ip(address) if !role.has_in_range(*address) => {
+                return Err(Error::BadRequest(format!(
+                    "the IP address \"{address}\" is not allowed in this role"
+                )));
+            }
             GeneralName::Uri(_) if role.allowed_uri_sans.is_empty() => {
                 return Err(Error::bad_request(
                     "URI Subject Alternative Names are not allowed in this role, but were \

@@ -122,3 +122,25 @@ fn an_authority_that_is_certified_again_keeps_its_subject() {
     ask["common_name"] = "b".into();
     assert_eq!(subject(&write(&server, "root/generate/existing", &ask)), "L=a, O=a, CN=b");
 }
+
+#[test]
+fn a_role_bounds_addresses_and_ends() {
+    // It is 22:13, and the role's time to live an hour.
+    let (soon, late) = ("2023-11-14T23:00:00Z", "2023-11-15T23:00:00Z");
+    for (setting, bound, field, value, is_allowed) in [
+        ("allowed_ip_sans_cidr", "10.0.0.0/8", "ip_sans", "10.1.1.1", true),
+        ("allowed_ip_sans_cidr", "10.0.0.0/8", "ip_sans", "10.1.1.1,192.0.2.1", false),
+        ("not_after_bound", "forbid", "ttl", "2h", true),
+        ("not_after_bound", "forbid", "not_after", soon, false),
+        ("not_after_bound", "ttl-limited", "not_after", soon, true),
+        ("not_after_bound", "ttl-limited", "not_after", late, false),
+        ("not_after_bound", soon, "not_after", soon, true),
+        ("not_after_bound", soon, "ttl", "2h", false),
+    ] {
+        let server = ready();
+        patch(&server, "roles/web", &json!({setting: bound}));
+        let issued = server.write("pki/issue/web", &json!({"common_name": HOST, field: value}));
+        assert_eq!(issued.is_ok(), is_allowed, "{bound} {value}");
+        assert!(refused(&server, "roles/web", &json!({setting: "x"})).contains(setting));
+    }
+}
