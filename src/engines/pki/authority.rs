@@ -265,6 +265,7 @@ fn new_issuer(call: &Call<'_>, name: &str, key_id: &str, der: &[u8]) -> Issuer {
         certificate: BASE64.encode(der),
         leaf_not_after_behavior: "err".into(),
         revoked_at: None,
+        barred: Vec::new(),
     }
 }
 

@@ -5,7 +5,7 @@ use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value, json};
 
 use super::certificate::{chain, colons, pem_of};
-use super::issuer::{self, Issuer, KEYS};
+use super::issuer::{self, CRL_SIGNING, ISSUING, Issuer, KEYS, OCSP_SIGNING, USAGES};
 use super::{crl, list};
 use crate::clock::Timestamp;
 use crate::duration::SignedDuration;
@@ -241,6 +241,8 @@ pub(super) struct WriteIssuer {
     issuer_name: Option<String>,
     /// What becomes of certificates that would outlive it: `err`, `truncate` or `permit`.
     leaf_not_after_behavior: Option<String>,
+    /// `crl-signing`, and any of `issuing-certificates`, `ocsp-signing` and `read-only`.
+    usage: Option<Vec<String>>,
 }
 
 pub(super) async fn read_issuer(call: &mut Call<'_>, input: IssuerRef) -> Result<Reply, Error> {
@@ -252,6 +254,7 @@ fn shown(call: &mut Call<'_>, of: &Issuer) -> Result<Reply, Error> {
     let chain = chain(call, of, false)?;
     let chain: Vec<String> =
         chain.iter().map(|der| format!("{}\n", pem_of("CERTIFICATE", der))).collect();
+    let usage: Vec<&str> = USAGES.into_iter().filter(|usage| of.is_for(usage)).collect();
     let mut told = json!({
         "issuer_id": of.id,
         "issuer_name": of.name,
@@ -260,6 +263,7 @@ fn shown(call: &mut Call<'_>, of: &Issuer) -> Result<Reply, Error> {
         "ca_chain": chain,
         "leaf_not_after_behavior": of.leaf_not_after_behavior,
         "revoked": of.revoked_at.is_some(),
+        "usage": usage.join(","),
     });
     if let (Some(at), Some(told)) = (of.revoked_at, told.as_object_mut()) {
         told.insert("revocation_time".into(), at.seconds().into());
@@ -311,8 +315,23 @@ pub(super) async fn write_issuer(call: &mut Call<'_>, input: WriteIssuer) -> Res
         }
         changed.leaf_not_after_behavior = behavior;
     }
+    if let Some(usage) = input.usage {
+        changed.barred = barred(&usage)?;
+    }
     issuer::save(call, &changed)?;
     shown(call, &changed)
+}
+
+/// What an issuer of these usages may not do.
+fn barred(usage: &[String]) -> Result<Vec<String>, Error> {
+    if let Some(odd) = usage.iter().find(|one| !USAGES.contains(&one.as_str())) {
+        return Err(Error::BadRequest(format!("usage {odd:?} is none of {}", USAGES.join(","))));
+    }
+    let lacks = |name: &&str| !usage.iter().any(|one| one == name);
+    if lacks(&CRL_SIGNING) {
+        return Err(Error::bad_request("usage must have crl-signing: every issuer signs its list"));
+    }
+    Ok([ISSUING, OCSP_SIGNING].into_iter().filter(lacks).map(str::to_owned).collect())
 }
 
 /// Its list stays: another of the same name and key has the same.

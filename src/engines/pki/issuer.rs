@@ -30,6 +30,9 @@ pub(super) struct Issuer {
     /// Since when it issues nothing any more.
     #[serde(default)]
     pub(super) revoked_at: Option<Timestamp>,
+    /// Those of [`USAGES`] that were taken from it.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub(super) barred: Vec<String>,
 }
 
 /// As stored.
@@ -107,6 +110,11 @@ impl Facts {
 }
 
 impl Issuer {
+    pub(super) fn is_for(&self, usage: &str) -> bool {
+        !self.barred.iter().any(|one| one == usage)
+            && (usage != ISSUING || self.revoked_at.is_none())
+    }
+
     /// # Errors
     /// Where the record was damaged.
     pub(super) fn der(&self) -> Result<Vec<u8>, Error> {
@@ -154,12 +162,18 @@ pub(super) struct Signer {
 /// Of certificates.
 ///
 /// # Errors
-/// [`Error::BadRequest`] where there is no such issuer, its key is not here, or it was revoked.
+/// [`Error::BadRequest`] where there is no such issuer, its key is not here, or it may not issue.
 pub(super) fn signer(call: &mut Call<'_>, reference: &str) -> Result<Signer, Error> {
     let signer = signer_of_lists(call, reference)?;
     if signer.issuer.revoked_at.is_some() {
         return Err(Error::BadRequest(format!(
             "issuer {} was revoked and issues nothing any more: take another one",
+            signer.issuer.id
+        )));
+    }
+    if !signer.issuer.is_for(ISSUING) {
+        return Err(Error::BadRequest(format!(
+            "issuer {} lacks the usage {ISSUING}: take another one",
             signer.issuer.id
         )));
     }
@@ -419,6 +433,11 @@ pub(super) fn check_name(name: &str, what: &str) -> Result<(), Error> {
     }
     Ok(())
 }
+
+pub(super) const USAGES: [&str; 4] = [CRL_SIGNING, ISSUING, OCSP_SIGNING, "read-only"];
+pub(super) const CRL_SIGNING: &str = "crl-signing";
+pub(super) const ISSUING: &str = "issuing-certificates";
+pub(super) const OCSP_SIGNING: &str = "ocsp-signing";
 
 pub(super) const NO_DEFAULT: &str = "no default issuer currently configured";
 pub(super) const ISSUERS: &str = "issuers";

@@ -78,12 +78,15 @@ fn raw(der: Vec<u8>, status: Option<u16>) -> Result<Reply, Error> {
 fn signer(call: &mut Call<'_>, ids: &[&CertId]) -> Result<Option<Signer>, Error> {
     for one in issuer::all(call)? {
         let facts = one.facts()?;
-        if !one.key_id.is_empty() && ids.iter().any(|id| is_of(id, &facts)) {
+        if !one.key_id.is_empty()
+            && one.is_for(issuer::OCSP_SIGNING)
+            && ids.iter().any(|id| is_of(id, &facts))
+        {
             return issuer::signer_of_lists(call, &one.id).map(Some);
         }
     }
     match issuer::find(call, "default")? {
-        Some(default) if !default.key_id.is_empty() => {
+        Some(default) if !default.key_id.is_empty() && default.is_for(issuer::OCSP_SIGNING) => {
             issuer::signer_of_lists(call, &default.id).map(Some)
         }
         _ => Ok(None),

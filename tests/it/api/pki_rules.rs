@@ -144,3 +144,19 @@ fn a_role_bounds_addresses_and_ends() {
         assert!(refused(&server, "roles/web", &json!({setting: "x"})).contains(setting));
     }
 }
+
+#[test]
+fn an_issuer_issues_only_while_that_is_among_its_usages() {
+    let server = ready();
+    let told = patch(&server, "issuer/default", &json!({"usage": "read-only,crl-signing"}));
+    let ask = json!({"common_name": HOST, "csr": csr(|_| {}), "ttl": "1h"});
+    for path in ["issue/web", "sign/web", "sign-verbatim", "root/sign-intermediate"] {
+        assert!(refused(&server, path, &ask).contains("lacks the usage"), "{path}");
+    }
+    assert_eq!(told["usage"], "crl-signing,read-only");
+    for usage in ["read-only", "crl-signing,x"] {
+        refused(&server, "issuer/default", &json!({"usage": usage}));
+    }
+    patch(&server, "issuer/default", &json!({"usage": "crl-signing,issuing-certificates"}));
+    write(&server, "issue/web", &ask);
+}
