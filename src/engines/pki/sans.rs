@@ -91,6 +91,11 @@ impl Request {
 fn general_name(name: &Parsed<'_>) -> Result<GeneralName, Error> {
     let bad = || Error::bad_request("a subject alternative name of the csr is not supported");
     Ok(match name {
+        Parsed::DNSName(name) | Parsed::RFC822Name(name) | Parsed::URI(name) if !is_plain(name) => {
+            return Err(Error::BadRequest(format!(
+                "subject alternate name {name:?} of the csr is not printable ASCII"
+            )));
+        }
         Parsed::DNSName(name) => GeneralName::Dns((*name).to_owned()),
         Parsed::RFC822Name(name) => GeneralName::Email((*name).to_owned()),
         Parsed::URI(name) => GeneralName::Uri((*name).to_owned()),
@@ -108,6 +113,11 @@ fn general_name(name: &Parsed<'_>) -> Result<GeneralName, Error> {
         }
         _ => return Err(bad()),
     })
+}
+
+/// Whoever reads a name only up to a NUL or a line's end takes it for another.
+fn is_plain(name: &str) -> bool {
+    name.bytes().all(|byte| matches!(byte, b' '..=b'~'))
 }
 
 fn odd_oid() -> Error {
@@ -175,7 +185,7 @@ pub(super) fn host_or_email(text: &str) -> Result<GeneralName, Error> {
         ))
     };
     if text.contains('@') {
-        return if text.is_ascii() { Ok(GeneralName::Email(text.to_owned())) } else { Err(bad()) };
+        return if is_plain(text) { Ok(GeneralName::Email(text.to_owned())) } else { Err(bad()) };
     }
     names::to_ascii(text).map(GeneralName::Dns).ok_or_else(bad)
 }
@@ -224,7 +234,10 @@ pub(super) fn is_uri(text: &str) -> bool {
 pub(super) fn check(role: &Role, names: &[GeneralName], display_name: &str) -> Result<(), Error> {
     for name in names {
         match name {
-            GeneralName::Dns(name) if !names::is_allowed(role, name, display_name) => {
+            // Taken for an address, what stands before `@` would not be looked at.
+            GeneralName::Dns(name)
+                if name.contains('@') || !names::is_allowed(role, name, display_name) =>
+            {
                 return Err(Error::BadRequest(format!(
                     "subject alternate name {name} not allowed by this role"
                 )));

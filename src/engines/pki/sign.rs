@@ -165,6 +165,9 @@ fn wanted(
              \"use_csr_common_name\" set to true, unless \"require_cn\" is set to false",
         ));
     }
+    if common_name.contains(char::is_control) {
+        return Err(Error::BadRequest(format!("common name {common_name:?} is not printable")));
+    }
     let mut names = match request.filter(|_| role.use_csr_sans) {
         Some(request) => request.names.clone(),
         None => {

@@ -160,3 +160,19 @@ fn an_issuer_issues_only_while_that_is_among_its_usages() {
     patch(&server, "issuer/default", &json!({"usage": "crl-signing,issuing-certificates"}));
     write(&server, "issue/web", &ask);
 }
+
+#[test]
+fn names_that_could_be_read_as_others_are_refused() {
+    let server = ready();
+    for name in ["bank.com@a.example.com", "bank.com\0@a.example.com", "ü.example.com"] {
+        let length = u8::try_from(name.len()).unwrap();
+        let names = [&[48, length + 2, 130, length], name.as_bytes()].concat();
+        let names = CustomExtension::from_oid_content(&[2, 5, 29, 17], names);
+        let ask = json!({"csr": csr(|params| params.custom_extensions.push(names))});
+        assert!(refused(&server, "sign/web", &ask).contains("alternate name"), "{name:?}");
+    }
+    for name in ["ceo\0@a.example.com", "a\n@a.example.com"] {
+        refused(&server, "issue/web", &json!({"common_name": name}));
+        refused(&server, "issue/web", &json!({"common_name": HOST, "alt_names": name}));
+    }
+}
