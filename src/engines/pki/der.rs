@@ -8,6 +8,7 @@ use std::net::IpAddr;
 
 use time::OffsetDateTime;
 use yasna::models::{GeneralizedTime, ObjectIdentifier, UTCTime};
+use yasna::tags::TAG_PRINTABLESTRING;
 use yasna::{DERWriter, Tag, construct_der, construct_der_seq};
 
 use crate::clock::Timestamp;
@@ -178,7 +179,13 @@ pub(super) fn name(attributes: &[Attribute]) -> Vec<u8> {
                         writer.next().write_sequence(|writer| {
                             write_oid(writer.next(), oid);
                             if value.bytes().all(is_printable) {
-                                writer.next().write_printable_string(value);
+                                // `write_printable_string` panics at a question mark.
+                                writer.next().write_tagged_implicit(
+                                    TAG_PRINTABLESTRING,
+                                    |writer| {
+                                        writer.write_bytes(value.as_bytes());
+                                    },
+                                );
                             } else {
                                 writer.next().write_utf8_string(value);
                             }

@@ -176,3 +176,10 @@ fn names_that_could_be_read_as_others_are_refused() {
         refused(&server, "issue/web", &json!({"common_name": HOST, "alt_names": name}));
     }
 }
+
+#[test]
+fn a_subject_may_have_a_question_mark() {
+    let ask = json!({"common_name": "who?", "key_type": "ec"});
+    let issued = write(&server(), "root/generate/internal", &ask);
+    assert_eq!(subject(&issued), "CN=who?");
+}
