@@ -379,7 +379,7 @@ pub(super) fn policies(policies: &[Policy]) -> Extension {
             }
         });
     });
-    Extension { oid: vec![2, 5, 29, 32], critical: false, value }
+    Extension { oid: POLICIES.to_vec(), critical: false, value }
 }
 
 /// Names that an authority may certify, or may not.
@@ -522,6 +522,7 @@ pub(super) const LAST_SECOND: i64 = 253_402_300_799;
 pub(super) const KEY_USAGE: &[u64] = &[2, 5, 29, 15];
 pub(super) const EXTENDED_KEY_USAGE: &[u64] = &[2, 5, 29, 37];
 pub(super) const NAME_CONSTRAINTS: &[u64] = &[2, 5, 29, 30];
+pub(super) const POLICIES: &[u64] = &[2, 5, 29, 32];
 const EXTENSION_REQUEST: &[u64] = &[1, 2, 840, 113_549, 1, 9, 14];
 const SUBJECT_ALTERNATIVE_NAME: &[u64] = &[2, 5, 29, 17];
 

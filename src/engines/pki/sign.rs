@@ -311,7 +311,7 @@ fn finish(
         extensions.push(der::alternative_names(&plan.names, nameless));
     }
     let policies = super::policies::parse(&role.policy_identifiers)?;
-    if !policies.is_empty() {
+    if !policies.is_empty() && !asked(der::POLICIES) {
         extensions.push(der::policies(&policies));
     }
     extensions.extend(verbatim);

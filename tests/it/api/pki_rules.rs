@@ -183,3 +183,13 @@ fn a_subject_may_have_a_question_mark() {
     let issued = write(&server(), "root/generate/internal", &ask);
     assert_eq!(subject(&issued), "CN=who?");
 }
+
+#[test]
+fn policies_of_a_verbatim_request_stand_in_place_of_the_roles() {
+    let server = ready();
+    patch(&server, "roles/web", &json!({"policy_identifiers": "1.2.3"}));
+    let policies = vec![48, 6, 48, 4, 6, 2, 42, 4];
+    let asked = CustomExtension::from_oid_content(&[2, 5, 29, 32], policies.clone());
+    let ask = json!({"csr": csr(|params| params.custom_extensions.push(asked))});
+    assert_eq!(extension(&write(&server, "sign-verbatim/web", &ask), "2.5.29.32"), policies);
+}
