@@ -5,6 +5,7 @@ use std::net::IpAddr;
 use x509_parser::certification_request::X509CertificationRequest;
 use x509_parser::cri_attributes::ParsedCriAttribute;
 use x509_parser::extensions::{GeneralName as Parsed, ParsedExtension};
+use x509_parser::oid_registry::OID_X509_SERIALNUMBER;
 use x509_parser::prelude::FromDer as _;
 use x509_parser::public_key::PublicKey;
 use x509_parser::x509::SubjectPublicKeyInfo;
@@ -20,6 +21,8 @@ pub(super) struct Request {
     /// A `Name`, as it stands there.
     pub(super) subject: Vec<u8>,
     pub(super) common_name: String,
+    /// In the subject.
+    pub(super) serial_number: Option<String>,
     pub(super) names: Vec<GeneralName>,
     pub(super) public_key: Vec<u8>,
     /// All but those that its issuer decides on.
@@ -77,9 +80,15 @@ impl Request {
         }
         let common_name = info.subject.iter_common_name().next();
         let common_name = common_name.and_then(|name| name.as_str().ok()).unwrap_or_default();
+        let serial_number = info
+            .subject
+            .iter_by_oid(&OID_X509_SERIALNUMBER)
+            .find_map(|one| one.as_str().ok())
+            .map(str::to_owned);
         Ok(Self {
             subject: info.subject.as_raw().to_vec(),
             common_name: common_name.to_owned(),
+            serial_number,
             names,
             public_key: info.subject_pki.raw.to_vec(),
             extensions,

@@ -86,13 +86,14 @@ pub(super) async fn issue(call: &mut Call<'_>, ask: Ask) -> Result<Reply, Error>
     finish(call, &role, &ask, &signer, plan, output, Some(&key))
 }
 
-pub(super) async fn sign(call: &mut Call<'_>, ask: Ask) -> Result<Reply, Error> {
+pub(super) async fn sign(call: &mut Call<'_>, mut ask: Ask) -> Result<Reply, Error> {
     let role = role::get(call, ask.role.as_deref().unwrap_or_default())?;
     let output = Output::parse(ask.format.as_deref(), None)?;
     let request = Request::parse(ask.csr.as_deref())?;
     check_key(&role, &request.public_key)?;
     let signer = issuer::signer(call, &reference(call, &ask, &role))?;
     let (common_name, names) = wanted(call, &role, &ask, Some(&request))?;
+    ask.serial_number = ask.serial_number.filter(|text| !text.is_empty()).or(request.serial_number);
     let subject = subject(&role, &ask, &common_name)?;
     let validity = validity(call, &role, ask.ttl, ask.not_after.as_deref(), &signer)?;
     let plan = Plan { subject, public_key: request.public_key, names, verbatim: None, validity };
@@ -175,15 +176,16 @@ fn wanted(
             let mut names = sans::alternative(&list(&ask.alt_names))?;
             names.extend(sans::addresses(&list(&ask.ip_sans))?);
             names.extend(sans::uris(&list(&ask.uri_sans))?);
-            for text in list(&ask.other_sans) {
-                let (oid, value) = sans::other(&text).map_err(|why| {
-                    Error::BadRequest(format!("could not parse requested other SAN: {why}"))
-                })?;
-                names.push(GeneralName::Other(oid, value));
-            }
             names
         }
     };
+    // As in OpenBao, these count beside a request's own too.
+    for text in ask.other_sans.iter().flatten() {
+        let (oid, value) = sans::other(text).map_err(|why| {
+            Error::BadRequest(format!("could not parse requested other SAN: {why}"))
+        })?;
+        names.push(GeneralName::Other(oid, value));
+    }
     let display_name = call.caller.map(|caller| caller.display_name.as_str()).unwrap_or_default();
     let validates = !matches!(role.cn_validations.as_slice(), [only] if only == "disabled");
     if !common_name.is_empty() && validates {

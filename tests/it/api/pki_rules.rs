@@ -193,3 +193,18 @@ fn policies_of_a_verbatim_request_stand_in_place_of_the_roles() {
     let ask = json!({"csr": csr(|params| params.custom_extensions.push(asked))});
     assert_eq!(extension(&write(&server, "sign-verbatim/web", &ask), "2.5.29.32"), policies);
 }
+
+#[test]
+fn a_role_judges_and_signs_a_requests_serial_number_and_other_names_beside_it() {
+    let server = ready();
+    let kind = DnType::CustomDnType(vec![2, 5, 4, 5]);
+    let csr = csr(|params| params.distinguished_name.push(kind, "17"));
+    let ask = json!({"csr": csr, "other_sans": "1.2.3;utf8:other"});
+    for setting in ["allowed_other_sans", "allowed_serial_numbers"] {
+        assert!(refused(&server, "sign/web", &ask).contains("not allowed"), "{setting}");
+        patch(&server, "roles/web", &json!({setting: "*"}));
+    }
+    let signed = write(&server, "sign/web", &ask);
+    assert!(subject(&signed).ends_with("=17"));
+    assert!(extension(&signed, "2.5.29.17").ends_with(b"other"));
+}
