@@ -21,6 +21,8 @@ pub(super) struct Trusted {
     certificates: Vec<Certificate>,
     /// Who else may sign what OCSP servers say, in DER.
     pub(super) responders: Vec<CertificateDer<'static>>,
+    /// The same, as those who may have signed a certificate that is trusted itself.
+    issuers: Vec<Certificate>,
 }
 
 struct Certificate {
@@ -61,6 +63,7 @@ impl Trusted {
             certificates: certificates
                 .collect::<Option<_>>()
                 .ok_or("failed to parse certificate")?,
+            issuers: responders.iter().cloned().filter_map(Certificate::of).collect(),
             responders,
         })
     }
@@ -72,7 +75,7 @@ impl Trusted {
     }
 
     pub(super) fn serials(&self) -> impl Iterator<Item = &str> {
-        self.certificates.iter().map(|one| one.serial.as_str())
+        self.certificates.iter().chain(&self.issuers).map(|one| one.serial.as_str())
     }
 
     /// # Errors
@@ -132,9 +135,17 @@ impl Trusted {
             return Err(Refusal::Bad(NOT_FOR_CLIENTS));
         }
         // The role alone may say who signed it: a client could make a key that fits a signature.
-        let others = self.certificates.iter().filter(|one| !std::ptr::eq(*one, itself));
-        let others: Vec<_> = others.filter(|one| one.may_sign(revoked, now)).collect();
-        Ok(issuer(&itself.der, &[], &others, now).ok())
+        let others = self.certificates.iter().chain(&self.issuers);
+        let others = others.filter(|one| one.der != itself.der);
+        let (gone, mut others): (Vec<_>, Vec<_>) = others.partition(|one| revoked(&one.serial));
+        others.retain(|one| one.may_sign(revoked, now));
+        let signer = issuer(&itself.der, &[], &others, now).ok();
+        // What follows a client's certificate in a role is its chain.
+        let is_cut = self.is_client() && self.certificates.iter().any(|one| revoked(&one.serial));
+        if is_cut || signer.is_none() && issuer(&itself.der, &[], &gone, now).is_ok() {
+            return Err(Refusal::Bad("its authority was revoked"));
+        }
+        Ok(signer)
     }
 }
 

@@ -528,3 +528,18 @@ fn role_is_written_whole_or_not_at_all() {
     let refused = "400 invalid cache size, must be >= 2 and <= 100000";
     assert_eq!(line(server.write("auth/cert/config", &config)), refused);
 }
+
+#[test]
+fn certificate_that_is_trusted_itself_falls_with_its_authority() {
+    let (server, ca) = (server("cert"), root("ca"));
+    let sub = issue(&ca, numbered(authority("sub"), 2));
+    let client = issue(&sub, named("app"));
+    role(&server, "chain", &(client.pem() + &sub.pem()), &json!({}));
+    role(&server, "ocsp", &client.pem(), &json!({"ocsp_ca_certificates": sub.pem()}));
+    for serial in [3, 2] {
+        server.write("auth/cert/crls/c", &json!({"crl": list_of(&ca, &[serial], 2030)})).unwrap();
+        for name in ["chain", "ocsp"] {
+            assert_eq!(log_in(&server, &chain(&[&client]), name).is_ok(), serial == 3, "{name}");
+        }
+    }
+}

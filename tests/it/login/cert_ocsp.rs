@@ -207,3 +207,17 @@ fn what_a_server_said_is_kept_while_it_is_good() {
     server.set_time(0);
     assert_eq!(refusal(&server, &chain(&[&alone]), "alone"), "");
 }
+
+#[test]
+fn issuer_of_a_certificate_that_is_trusted_itself_may_be_among_those_for_ocsp() {
+    let (server, site, ca) = (server("cert"), Site::plain(), root("ca"));
+    let key = copy(ca.key());
+    site.answer_by("/ocsp", move |asked| (200, answer(&asked.bytes, Says::Revoked, &key, &[])));
+    let more = json!({
+        "ocsp_enabled": true, "ocsp_servers_override": site.url("/ocsp"), "ocsp_fail_open": true,
+        "ocsp_ca_certificates": ca.pem(),
+    });
+    let alone = issue(&ca, named("alone"));
+    role(&server, "r", &alone.pem(), &more);
+    assert!(refusal(&server, &chain(&[&alone]), "r").ends_with("the certificate was revoked"));
+}
