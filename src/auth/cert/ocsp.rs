@@ -200,6 +200,12 @@ impl Question {
         let ours = ours.ok_or("its answer is of another certificate")?;
         let until = self.good_until(ours).ok_or("its answer is old")?;
         match ours.cert_status {
+            // It ages while it is kept. What was revoked stays so.
+            CertStatus::Good(_) if self.age_max > 0 => {
+                let made = ours.this_update.0.to_unix_duration().as_secs();
+                let end = made.saturating_add(self.age_max).min(until.seconds());
+                Ok((true, Timestamp::from_seconds(end)))
+            }
             CertStatus::Good(_) => Ok((true, until)),
             CertStatus::Revoked(_) => Ok((false, until)),
             CertStatus::Unknown(_) => Err("it does not know the certificate"),

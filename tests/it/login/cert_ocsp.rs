@@ -221,3 +221,21 @@ fn issuer_of_a_certificate_that_is_trusted_itself_may_be_among_those_for_ocsp() 
     role(&server, "r", &alone.pem(), &more);
     assert!(refusal(&server, &chain(&[&alone]), "r").ends_with("the certificate was revoked"));
 }
+
+#[test]
+fn what_a_server_said_is_not_kept_beyond_the_age_that_the_role_allows() {
+    let (server, site, ca) = (server("cert"), Site::plain(), root("ca"));
+    let key = copy(ca.key());
+    site.answer_by("/ocsp", move |asked| (200, answer(&asked.bytes, Says::Good, &key, &[])));
+    let more = json!({
+        "ocsp_enabled": true, "ocsp_servers_override": site.url("/ocsp"),
+        "ocsp_this_update_max_age": 70,
+    });
+    role(&server, "r", &ca.pem(), &more);
+    let shown = client(&ca, 5);
+    for (seconds, expected) in [(0, (true, 1)), (9, (true, 0)), (11, (false, 1))] {
+        server.set_time(seconds);
+        let is_good = refusal(&server, &shown, "r").is_empty();
+        assert_eq!((is_good, site.asked().len()), expected, "after {seconds} s");
+    }
+}
