@@ -111,14 +111,25 @@ impl Trusted {
         if self.is_client() {
             return Err(Refusal::Unknown);
         }
-        let authorities: Vec<&Certificate> =
-            self.certificates.iter().filter(|one| one.may_sign(revoked, now)).collect();
+        // webpki looks neither at what a trusted authority is for, nor at the key usage of any.
+        let authorities = self.certificates.iter().filter(|one| one.may_sign(revoked, now));
+        let (authorities, unfit): (Vec<_>, Vec<_>) =
+            authorities.partition(|one| one.is_for_clients());
         let others: Vec<CertificateDer<'_>> = others
             .iter()
             .filter(|der| serial(der).is_some_and(|serial| !revoked(&serial)))
+            .filter(|der| {
+                X509Certificate::from_der(der).is_ok_and(|(_, one)| signs(&one) == Some(true))
+            })
             .map(|der| CertificateDer::from(der.as_slice()))
             .collect();
-        issuer(&CertificateDer::from(client.as_slice()), &others, &authorities, now).map(Some)
+        let client = CertificateDer::from(client.as_slice());
+        match issuer(&client, &others, &authorities, now) {
+            Err(_) if !unfit.is_empty() && issuer(&client, &others, &unfit, now).is_ok() => {
+                Err(Refusal::Bad("its authority is not for TLS clients"))
+            }
+            found => found.map(Some),
+        }
     }
 
     /// A certificate that is trusted by name needs nobody's signature.
@@ -185,8 +196,7 @@ impl Certificate {
     fn of(der: CertificateDer<'static>) -> Option<Self> {
         let (_, parsed) = X509Certificate::from_der(&der).ok()?;
         let constraints = parsed.basic_constraints().ok()?;
-        let usage = parsed.key_usage().ok()?;
-        let may_sign = usage.is_none_or(|usage| usage.value.key_cert_sign());
+        let may_sign = signs(&parsed)?;
         let (is_authority, path_length) = constraints
             .map(|found| (found.value.ca && may_sign, found.value.path_len_constraint))
             .unwrap_or_default();
@@ -212,6 +222,11 @@ impl Certificate {
         usage
             .is_ok_and(|usage| usage.is_none_or(|usage| usage.value.client_auth || usage.value.any))
     }
+}
+
+/// Whether its key may sign certificates; `None` where that cannot be read.
+fn signs(certificate: &X509Certificate<'_>) -> Option<bool> {
+    Some(certificate.key_usage().ok()?.is_none_or(|usage| usage.value.key_cert_sign()))
 }
 
 /// Certificates that say what they are for must be for clients, or for anything.

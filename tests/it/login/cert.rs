@@ -6,7 +6,7 @@ use std::sync::Arc;
 use rcgen::{
     BasicConstraints, CertificateParams, CertificateRevocationListParams, CertifiedIssuer,
     CustomExtension, DnType, ExtendedKeyUsagePurpose, GeneralSubtree, IsCa, KeyIdMethod, KeyPair,
-    NameConstraints, RevokedCertParams, SanType, SerialNumber, date_time_ymd,
+    KeyUsagePurpose, NameConstraints, RevokedCertParams, SanType, SerialNumber, date_time_ymd,
 };
 use serde_json::{Value, json};
 use strongroom::request::{Auth, Error, Operation, Request};
@@ -541,5 +541,21 @@ fn certificate_that_is_trusted_itself_falls_with_its_authority() {
         for name in ["chain", "ocsp"] {
             assert_eq!(log_in(&server, &chain(&[&client]), name).is_ok(), serial == 3, "{name}");
         }
+    }
+}
+
+#[test]
+fn authority_that_is_for_something_else_vouches_for_no_client() {
+    let (server, ca) = (server("cert"), root("ca"));
+    let (mut of_lists, mut of_servers) = (authority("lists"), authority("servers"));
+    of_lists.key_usages = vec![KeyUsagePurpose::CrlSign];
+    of_servers.extended_key_usages = vec![ExtendedKeyUsagePurpose::ServerAuth];
+    let (of_lists, of_servers) = (issue(&ca, of_lists), issue(&ca, of_servers));
+    for (trusted, signer, why) in
+        [(&ca, &of_lists, UNKNOWN), (&of_servers, &of_servers, "is not for TLS clients")]
+    {
+        role(&server, "r", &trusted.pem(), &json!({}));
+        let refused = refusal(&server, &chain(&[&issue(signer, named("app")), signer]), "r");
+        assert!(refused.ends_with(why), "{why}: {refused}");
     }
 }
