@@ -7,6 +7,7 @@ use super::store::{
 };
 use crate::auth::cidr;
 use crate::framework::{self, Call, LoginTerms, Route};
+use crate::identity::fitting_metadata;
 use crate::request::{Auth, Error, Params, Reply};
 use crate::secret::Secret;
 
@@ -53,13 +54,13 @@ async fn login(call: &mut Call<'_>, input: Login) -> Result<Reply, Error> {
     let secret =
         if role.bind_secret_id { Some(spend(call, &role, input.secret_id)?) } else { None };
     check_address(call, &role.secret_id_bound_cidrs, "by CIDR restrictions on the role")?;
-    let mut metadata = secret.as_ref().map(|secret| secret.metadata.clone()).unwrap_or_default();
-    metadata.insert(ROLE_NAME.into(), role.name.clone());
-    let mut auth = Auth { metadata, alias_name: role.role_id.clone(), ..Auth::default() };
+    let SecretId { mut metadata, token_bound_cidrs: narrower, .. } = secret.unwrap_or_default();
+    metadata.insert(ROLE_NAME.into(), role.name);
+    // A secret id may have more than an alias keeps, and logs in all the same.
+    let alias_metadata = fitting_metadata(&metadata, ROLE_NAME);
+    let mut auth = Auth { metadata, alias_metadata, alias_name: role.role_id, ..Auth::default() };
     let mut token = role.token;
-    if let Some(narrower) = secret.map(|secret| secret.token_bound_cidrs)
-        && !narrower.is_empty()
-    {
+    if !narrower.is_empty() {
         token.token_bound_cidrs = narrower;
     }
     token.grant(call.mount, call.request, &mut auth)?;

@@ -9,6 +9,7 @@ use serde_json::{Map, Number, Value};
 
 use super::role::Role;
 use crate::auth::glob::glob;
+use crate::identity::check_metadata;
 use crate::request::{Auth, Error};
 
 type Claims = Map<String, Value>;
@@ -114,10 +115,12 @@ pub(super) fn identify(role: &Role, role_name: &str, claims: &Claims) -> Result<
     let mapped = mapped(role, claims)?;
     let mut metadata = mapped.clone();
     metadata.insert(ROLE.into(), role_name.to_owned());
+    // Claims that fill an alias to its limit log in all the same.
+    let has_room = check_metadata("alias", &metadata).is_ok();
     Ok(Auth {
         alias_name: user.to_owned(),
         display_name: user.to_owned(),
-        alias_metadata: mapped,
+        alias_metadata: if has_room { metadata.clone() } else { mapped },
         group_aliases: groups(role, claims)?,
         metadata,
         ..Auth::default()

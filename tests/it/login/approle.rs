@@ -435,3 +435,20 @@ fn tidy_looks_at_all_roles_whatever_they_are_called() {
         assert_eq!(listed["keys"].as_array().unwrap().len(), 1, "{name}");
     }
 }
+
+#[test]
+fn alias_has_the_role_and_what_fits_of_a_secret_ids_metadata() {
+    let server = with_role(&json!({}));
+    let alias = |metadata: &Value| {
+        let drawn = draw(&server, &json!({"metadata": metadata}));
+        let id = try_login(&server, &drawn["secret_id"]).unwrap().entity_id;
+        data(server.read(&format!("identity/entity/id/{id}")).unwrap())["aliases"][0].clone()
+    };
+    let given = json!({"team": "a", "role_name": "admin", "long": "x".repeat(513)});
+    let first = alias(&given);
+    assert_eq!(first["metadata"], json!({"role_name": "dev", "team": "a"}));
+    server.set_time(60);
+    assert_eq!(alias(&given), first, "it is not written again");
+    let many = (0..70).map(|number| (number.to_string(), "x")).collect();
+    assert_eq!(alias(&many)["metadata"]["role_name"], "dev");
+}

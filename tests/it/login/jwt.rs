@@ -93,7 +93,8 @@ fn program_logs_in_by_a_token_that_another_system_signed() {
     assert_eq!(json!(fields(&seen, "display_name path")), json!(["jwt-bob", "auth/jwt/login"]));
     let entity = data(server.read(&format!("identity/entity/id/{}", auth.entity_id)).unwrap());
     let alias = &entity["aliases"][0];
-    assert_eq!((&alias["name"], &alias["metadata"]), (&json!("bob"), &json!({"team": "blue"})));
+    assert_eq!(alias["name"], "bob");
+    assert_eq!(alias["metadata"], json!({"role": "r", "team": "blue"}));
     let elsewhere =
         login_from(&server, "198.51.100.1", "auth/jwt/login", &json!({"role": "r", "jwt": jwt}));
     assert!(matches!(elsewhere, Err(Error::Denied)), "{elsewhere:?}");
