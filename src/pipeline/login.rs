@@ -53,7 +53,7 @@ impl Pipeline {
             entity_id: auth.entity_id.clone(),
             bound_cidrs: auth.bound_cidrs.clone(),
             mount_accessor: mount.accessor.clone(),
-            internal: auth.internal.clone(),
+            internal: std::mem::take(&mut auth.internal),
             ..TokenEntry::default()
         };
         let mut scope = txn.core();

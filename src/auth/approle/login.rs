@@ -1,6 +1,5 @@
 use schemars::JsonSchema;
 use serde::Deserialize;
-use serde::de::IgnoredAny;
 
 use super::store::{
     Role, SecretId, delete_secret_id, digest, put_secret_id, role, role_by_id, secret_id,
@@ -8,7 +7,7 @@ use super::store::{
 use crate::auth::cidr;
 use crate::framework::{self, Call, LoginTerms, Route};
 use crate::identity::fitting_metadata;
-use crate::request::{Auth, Error, Params, Reply};
+use crate::request::{Auth, Error, Params, Reply, TokenType};
 use crate::secret::Secret;
 
 pub(super) fn routes() -> Vec<Route> {
@@ -41,6 +40,13 @@ struct RoleId {
     role_id: String,
 }
 
+/// What a token keeps of its role: one that is made again under the name is another.
+#[derive(Deserialize)]
+pub(super) struct Bond {
+    /// Tokens of older versions have none.
+    role_uuid: Option<String>,
+}
+
 async fn role_name(call: &mut Call<'_>, input: RoleId) -> Result<Option<String>, Error> {
     Ok(role_by_id(&mut call.storage, &input.role_id)?.map(|role| role.name))
 }
@@ -64,6 +70,9 @@ async fn login(call: &mut Call<'_>, input: Login) -> Result<Reply, Error> {
         token.token_bound_cidrs = narrower;
     }
     token.grant(call.mount, call.request, &mut auth)?;
+    if auth.token_type != TokenType::Batch {
+        auth.internal.insert("role_uuid".into(), role.uuid.into());
+    }
     Ok(Reply { auth: Some(auth.into()), ..Reply::default() })
 }
 
@@ -73,11 +82,12 @@ async fn login(call: &mut Call<'_>, input: Login) -> Result<Reply, Error> {
 /// [`Error::BadRequest`] where the role is gone.
 pub(super) async fn renew(
     call: &mut Call<'_>,
-    login: framework::Login<IgnoredAny>,
+    login: framework::Login<Bond>,
 ) -> Result<LoginTerms, Error> {
     let name = login.metadata.get(ROLE_NAME).map(String::as_str).unwrap_or_default();
     let role = if name.is_empty() { None } else { role(call, name)? };
     let role = role
+        .filter(|role| login.internal.role_uuid.is_none_or(|uuid| uuid == role.uuid))
         .ok_or_else(|| Error::BadRequest(format!("role {name:?} does not exist during renewal")))?;
     Ok(role.token.renewal())
 }

@@ -114,3 +114,12 @@ fn token_whose_user_has_no_period_any_more_comes_to_its_end() {
     assert!(renew(&server, &auth, 0).is_err());
     assert!(!lives(&server, &auth.client_token));
 }
+
+#[test]
+fn token_of_a_deleted_role_is_not_renewed_by_another_of_its_name() {
+    let server = with_role(&json!({"token_max_ttl": 60}));
+    let auth = program_s(&server);
+    server.delete(ROLE).unwrap();
+    server.write(ROLE, &json!({"token_period": "24h"})).unwrap();
+    assert_eq!(renew(&server, &auth, 0), Err("role \"dev\" does not exist during renewal".into()));
+}
