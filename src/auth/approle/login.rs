@@ -116,6 +116,13 @@ fn spend(
             "the CIDR blocks of the secret ID are not within those of the role any more",
         ));
     }
+    if !role.token.token_bound_cidrs.is_empty()
+        && !cidr::are_within(&secret.token_bound_cidrs, &role.token.token_bound_cidrs)
+    {
+        return Err(Error::bad_request(
+            "the token_bound_cidrs of the secret ID are not within those of the role any more",
+        ));
+    }
     check_address(call, &secret.cidr_list, "through CIDR restrictions on the secret ID")?;
     match secret.num_uses {
         0 => {}

@@ -452,3 +452,13 @@ fn alias_has_the_role_and_what_fits_of_a_secret_ids_metadata() {
     let many = (0..70).map(|number| (number.to_string(), "x")).collect();
     assert_eq!(alias(&many)["metadata"]["role_name"], "dev");
 }
+
+#[test]
+fn narrower_bounds_of_a_roles_tokens_hold_for_secret_ids_with_their_own() {
+    let server = with_role(&json!({}));
+    let drawn = draw(&server, &json!({"token_bound_cidrs": "192.0.2.0/24"}));
+    for (bound, is_good) in [("192.0.0.0/16", true), ("10.0.0.0/8", false)] {
+        server.write(ROLE, &json!({"token_bound_cidrs": bound})).unwrap();
+        assert_eq!(try_login(&server, &drawn["secret_id"]).is_ok(), is_good, "{bound}");
+    }
+}
