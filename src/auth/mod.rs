@@ -9,6 +9,7 @@ pub mod jwt;
 pub mod kubernetes;
 pub mod lockout;
 pub mod passwords;
+mod role_name;
 pub mod token;
 pub mod token_parameters;
 pub mod userpass;

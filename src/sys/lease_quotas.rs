@@ -85,7 +85,7 @@ async fn write(call: &mut Call<'_, Node>, input: Write) -> Result<Reply, Error> 
     for name in &names {
         if let Some(other) = store.lease_limit(name)?
             && other.path == path
-            && other.role == input.role
+            && other.role.to_lowercase() == input.role.to_lowercase()
         {
             if other.name == input.name {
                 // It goes on counting what it has counted.

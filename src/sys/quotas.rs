@@ -135,7 +135,8 @@ async fn write(call: &mut Call<'_, Node>, input: Write) -> Result<Reply, Error> 
     for name in &names {
         if let Some(other) = store.get(name)?
             && other.name != input.name
-            && (&other.path, &other.role) == (&path, &input.role)
+            && other.path == path
+            && other.role.to_lowercase() == input.role.to_lowercase()
         {
             return Err(Error::BadRequest(format!(
                 "quota rule with similar properties exists under the name {name:?}"

@@ -95,10 +95,12 @@ pub(super) fn role(
     if name.is_empty() {
         return Err(Error::bad_request("missing role"));
     }
-    let role = Role::get(call, name)?;
+    // Templates see it: whoever logs in must not choose its spelling.
+    let name = Role::stored_name(call, name)?;
+    let role = Role::get(call, &name)?;
     let role =
         role.ok_or_else(|| Error::BadRequest(format!("role {name:?} could not be found")))?;
-    Ok((name.to_owned(), role))
+    Ok((name, role))
 }
 
 /// What a renewal of a token of a role may grant, by the role as it is now.

@@ -10,6 +10,7 @@ use serde_json::{Map, Value, json};
 use super::claims::BoundClaims;
 use super::{Call, Route};
 use crate::auth::jose::Leeways;
+use crate::auth::role_name;
 use crate::auth::token_parameters::{TokenParameters, TokenParametersInput};
 use crate::framework::{NoParams, Seconds};
 use crate::request::{Error, Reply};
@@ -18,6 +19,7 @@ pub(super) fn routes() -> Vec<Route> {
     vec![
         Route::new("role", "The names of the roles.").list(list),
         Route::new("role/{name}", "A role: which tokens log in, and what their tokens may do.")
+            .ignoring_case()
             .exists(exists)
             .read(read)
             .write(write)
@@ -154,6 +156,14 @@ struct Write {
 
 impl Role {
     /// # Errors
+    /// As [`role_name::stored`].
+    pub(super) fn stored_name(call: &mut Call<'_>, given: &str) -> Result<String, Error> {
+        role_name::stored(&mut call.storage, DIRECTORY, given)
+    }
+
+    /// By its stored name.
+    ///
+    /// # Errors
     /// Where it cannot be read.
     pub(super) fn get(call: &mut Call<'_>, name: &str) -> Result<Option<Self>, Error> {
         call.storage.get(&key(name))
@@ -259,11 +269,13 @@ async fn list(call: &mut Call<'_>, _: NoParams) -> Result<Reply, Error> {
 }
 
 async fn exists(call: &mut Call<'_>, input: Name) -> Result<bool, Error> {
-    Ok(Role::get(call, &input.name)?.is_some())
+    let name = Role::stored_name(call, &input.name)?;
+    Ok(Role::get(call, &name)?.is_some())
 }
 
 async fn read(call: &mut Call<'_>, input: Name) -> Result<Reply, Error> {
-    let role = Role::get(call, &input.name)?.ok_or(Error::NotFound)?;
+    let name = Role::stored_name(call, &input.name)?;
+    let role = Role::get(call, &name)?.ok_or(Error::NotFound)?;
     let mut data = Map::new();
     let mut add = |name: &str, value: Value| data.insert(name.to_owned(), value);
     add("allowed_redirect_uris", json!(role.allowed_redirect_uris));
@@ -297,7 +309,7 @@ async fn read(call: &mut Call<'_>, input: Name) -> Result<Reply, Error> {
 }
 
 async fn write(call: &mut Call<'_>, input: Write) -> Result<Reply, Error> {
-    let key = key(&input.name);
+    let key = key(&Role::stored_name(call, &input.name)?);
     let mut role = call.storage.get::<Role>(&key)?.unwrap_or_default();
     role.change(input)?;
     call.storage.put(&key, &role)?;
@@ -313,7 +325,8 @@ async fn write(call: &mut Call<'_>, input: Write) -> Result<Reply, Error> {
 }
 
 async fn delete(call: &mut Call<'_>, input: Name) -> Result<Reply, Error> {
-    call.storage.delete(&key(&input.name))?;
+    let name = Role::stored_name(call, &input.name)?;
+    call.storage.delete(&key(&name))?;
     Ok(Reply::default())
 }
 

@@ -92,7 +92,8 @@ async fn login(call: &mut Call<'_>, input: Login) -> Result<Reply, Error> {
     }
     let jwt = input.jwt.filter(|jwt| !jwt.expose().is_empty());
     let jwt = jwt.ok_or_else(|| Error::bad_request("missing jwt"))?;
-    let role = Role::get(call, &input.role)?;
+    let name = Role::stored_name(call, &input.role)?;
+    let role = Role::get(call, &name)?;
     let role =
         role.ok_or_else(|| Error::BadRequest(format!("invalid role name {:?}", input.role)))?;
     let config = Config::get(call)?;
@@ -133,7 +134,7 @@ async fn login(call: &mut Call<'_>, input: Login) -> Result<Reply, Error> {
             }
         }
     }
-    metadata.insert(ROLE.into(), input.role);
+    metadata.insert(ROLE.into(), name);
     let alias_name = match role.alias_name_source {
         AliasName::Name => format!("{}/{}", account.namespace, account.name),
         AliasName::Uid => account.uid.clone(),

@@ -7,6 +7,7 @@ use serde_json::{Map, Value};
 use super::selector::Selector;
 use super::{Call, Route};
 use crate::auth::glob::glob;
+use crate::auth::role_name;
 use crate::auth::token_parameters::{TokenParameters, TokenParametersInput};
 use crate::framework::NoParams;
 use crate::request::{Error, Reply};
@@ -18,6 +19,7 @@ pub(super) fn routes() -> Vec<Route> {
             "role/{name}",
             "A role: which service accounts log in, and what their tokens may do.",
         )
+        .ignoring_case()
         .exists(exists)
         .read(read)
         .write(write)
@@ -74,6 +76,14 @@ struct Write {
 }
 
 impl Role {
+    /// # Errors
+    /// As [`role_name::stored`].
+    pub(super) fn stored_name(call: &mut Call<'_>, given: &str) -> Result<String, Error> {
+        role_name::stored(&mut call.storage, DIRECTORY, given)
+    }
+
+    /// By its stored name.
+    ///
     /// # Errors
     /// Where it cannot be read.
     pub(super) fn get(call: &mut Call<'_>, name: &str) -> Result<Option<Self>, Error> {
@@ -152,11 +162,13 @@ async fn list(call: &mut Call<'_>, _: NoParams) -> Result<Reply, Error> {
 }
 
 async fn exists(call: &mut Call<'_>, input: Name) -> Result<bool, Error> {
-    Ok(Role::get(call, &input.name)?.is_some())
+    let name = Role::stored_name(call, &input.name)?;
+    Ok(Role::get(call, &name)?.is_some())
 }
 
 async fn read(call: &mut Call<'_>, input: Name) -> Result<Reply, Error> {
-    let role = Role::get(call, &input.name)?.ok_or(Error::NotFound)?;
+    let name = Role::stored_name(call, &input.name)?;
+    let role = Role::get(call, &name)?.ok_or(Error::NotFound)?;
     let mut data = Map::new();
     let mut add = |name: &str, value: Value| data.insert(name.to_owned(), value);
     let source = match role.alias_name_source {
@@ -178,7 +190,7 @@ async fn read(call: &mut Call<'_>, input: Name) -> Result<Reply, Error> {
 }
 
 async fn write(call: &mut Call<'_>, input: Write) -> Result<Reply, Error> {
-    let key = key(&input.name);
+    let key = key(&Role::stored_name(call, &input.name)?);
     let mut role = call.storage.get::<Role>(&key)?.unwrap_or_default();
     role.change(input)?;
     call.storage.put(&key, &role)?;
@@ -187,7 +199,8 @@ async fn write(call: &mut Call<'_>, input: Write) -> Result<Reply, Error> {
 }
 
 async fn delete(call: &mut Call<'_>, input: Name) -> Result<Reply, Error> {
-    call.storage.delete(&key(&input.name))?;
+    let name = Role::stored_name(call, &input.name)?;
+    call.storage.delete(&key(&name))?;
     Ok(Reply::default())
 }
 

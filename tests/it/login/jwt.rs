@@ -470,3 +470,22 @@ fn keys_are_found_by_discovery_over_tls_and_through_redirects_that_stay_there() 
     site.answer_by(discovery, move |_| (302, "http://127.0.0.1:1/"));
     assert!(write(&config(&site.ca_pem)).contains("redirected from https"));
 }
+
+#[test]
+fn names_of_roles_have_no_case_nor_have_those_in_quotas() {
+    let issuer = Issuer::new("k");
+    let (server, jwt) = (with_keys(&issuer), issuer.sign(&claims(&json!({}))));
+    role(&server, "Prod", &json!({}));
+    for kind in ["rate-limit", "lease-count"] {
+        for name in ["Prod", "PROD"] {
+            let quota = json!({"path": "auth/jwt", "role": name, "max_leases": 1, "rate": 99});
+            let is_first = name == "Prod";
+            let written = server.write(&format!("sys/quotas/{kind}/{is_first}"), &quota);
+            assert_eq!(written.is_ok(), is_first, "{kind}");
+        }
+    }
+    assert_eq!(log_in(&server, "PROD", &jwt).unwrap().metadata["role"], "prod");
+    assert!(matches!(log_in(&server, "proD", &jwt), Err(Error::TooMany(_))));
+    server.delete("auth/jwt/role/prod").unwrap();
+    assert!(matches!(server.read("auth/jwt/role/Prod"), Err(Error::NotFound)));
+}
