@@ -62,22 +62,6 @@ pub fn check_metadata(of: &str, metadata: &BTreeMap<String, String>) -> Result<(
     Ok(())
 }
 
-/// As much as [`check_metadata`] lets pass, with room for the key `first`.
-pub fn fitting_metadata(
-    metadata: &BTreeMap<String, String>,
-    first: &str,
-) -> BTreeMap<String, String> {
-    let mut fitting = BTreeMap::new();
-    let others = metadata.iter().filter(|(key, _)| *key != first);
-    for (key, value) in metadata.get_key_value(first).into_iter().chain(others) {
-        if fitting.len() < PAIRS_MAX && key.len() <= KEY_BYTES_MAX && value.len() <= VALUE_BYTES_MAX
-        {
-            fitting.insert(key.clone(), value.clone());
-        }
-    }
-    fitting
-}
-
 /// As [`check_metadata`], for what is set on an alias by whoever administers: no key and no value
 /// may be empty.
 ///

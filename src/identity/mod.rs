@@ -18,9 +18,7 @@ mod unmount;
 pub use effective::{Who, WhoCache};
 pub use elsewhere::{GroupPolicyMode, bare};
 pub use groups::GroupChange;
-pub use limits::{
-    check_custom_metadata, check_metadata, check_name, check_policies, fitting_metadata,
-};
+pub use limits::{check_custom_metadata, check_metadata, check_name, check_policies};
 pub use login::Login;
 pub use merge::{Clash, Merge, Merged};
 pub use records::{Alias, AliasRef, Entity, Group, GroupKind};

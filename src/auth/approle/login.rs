@@ -6,7 +6,7 @@ use super::store::{
 };
 use crate::auth::cidr;
 use crate::framework::{self, Call, LoginTerms, Route};
-use crate::identity::fitting_metadata;
+use crate::identity::check_metadata;
 use crate::request::{Auth, Error, Params, Reply, TokenType};
 use crate::secret::Secret;
 
@@ -61,10 +61,15 @@ async fn login(call: &mut Call<'_>, input: Login) -> Result<Reply, Error> {
         if role.bind_secret_id { Some(spend(call, &role, input.secret_id)?) } else { None };
     check_address(call, &role.secret_id_bound_cidrs, "by CIDR restrictions on the role")?;
     let SecretId { mut metadata, token_bound_cidrs: narrower, .. } = secret.unwrap_or_default();
+    // Not the secret id's, as Vault has it: all of a role share the alias, so each login would write it, and
+    // give its values to the tokens of the others.
+    let alias_metadata = [(ROLE_NAME.into(), role.name.clone())].into();
     metadata.insert(ROLE_NAME.into(), role.name);
-    // A secret id may have more than an alias keeps, and logs in all the same.
-    let alias_metadata = fitting_metadata(&metadata, ROLE_NAME);
     let mut auth = Auth { metadata, alias_metadata, alias_name: role.role_id, ..Auth::default() };
+    // A role whose name is too long for that logs in all the same.
+    if check_metadata("alias", &auth.alias_metadata).is_err() {
+        auth.alias_metadata.clear();
+    }
     let mut token = role.token;
     if !narrower.is_empty() {
         token.token_bound_cidrs = narrower;

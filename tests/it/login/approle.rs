@@ -437,7 +437,7 @@ fn tidy_looks_at_all_roles_whatever_they_are_called() {
 }
 
 #[test]
-fn alias_has_the_role_and_what_fits_of_a_secret_ids_metadata() {
+fn alias_has_the_role_and_nothing_of_a_secret_ids_metadata() {
     let server = with_role(&json!({}));
     let alias = |metadata: &Value| {
         let drawn = draw(&server, &json!({"metadata": metadata}));
@@ -446,11 +446,9 @@ fn alias_has_the_role_and_what_fits_of_a_secret_ids_metadata() {
     };
     let given = json!({"team": "a", "role_name": "admin", "long": "x".repeat(513)});
     let first = alias(&given);
-    assert_eq!(first["metadata"], json!({"role_name": "dev", "team": "a"}));
+    assert_eq!(first["metadata"], json!({"role_name": "dev"}));
     server.set_time(60);
-    assert_eq!(alias(&given), first, "it is not written again");
-    let many = (0..70).map(|number| (number.to_string(), "x")).collect();
-    assert_eq!(alias(&many)["metadata"]["role_name"], "dev");
+    assert_eq!(alias(&json!({"team": "b"})), first, "it is not written again");
 }
 
 #[test]
