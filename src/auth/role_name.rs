@@ -18,3 +18,19 @@ pub(super) fn stored(scope: &mut Scope<'_>, directory: &str, name: &str) -> Resu
     let older = scope.list(directory)?.into_iter().find(|one| one.to_lowercase() == lower);
     Ok(older.unwrap_or(lower))
 }
+
+/// As [`stored`], of a name in a path.
+///
+/// # Errors
+/// [`Error::BadRequest`] where it is stored in a spelling that policies have not judged.
+pub(super) fn addressed(
+    scope: &mut Scope<'_>,
+    directory: &str,
+    name: &str,
+) -> Result<String, Error> {
+    let stored = stored(scope, directory, name)?;
+    if stored != name && stored != name.to_lowercase() {
+        return Err(Error::BadRequest(format!("this role is stored as {stored:?}: spell it so")));
+    }
+    Ok(stored)
+}

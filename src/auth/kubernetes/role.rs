@@ -162,12 +162,12 @@ async fn list(call: &mut Call<'_>, _: NoParams) -> Result<Reply, Error> {
 }
 
 async fn exists(call: &mut Call<'_>, input: Name) -> Result<bool, Error> {
-    let name = Role::stored_name(call, &input.name)?;
+    let name = role_name::addressed(&mut call.storage, DIRECTORY, &input.name)?;
     Ok(Role::get(call, &name)?.is_some())
 }
 
 async fn read(call: &mut Call<'_>, input: Name) -> Result<Reply, Error> {
-    let name = Role::stored_name(call, &input.name)?;
+    let name = role_name::addressed(&mut call.storage, DIRECTORY, &input.name)?;
     let role = Role::get(call, &name)?.ok_or(Error::NotFound)?;
     let mut data = Map::new();
     let mut add = |name: &str, value: Value| data.insert(name.to_owned(), value);
@@ -190,7 +190,7 @@ async fn read(call: &mut Call<'_>, input: Name) -> Result<Reply, Error> {
 }
 
 async fn write(call: &mut Call<'_>, input: Write) -> Result<Reply, Error> {
-    let key = key(&Role::stored_name(call, &input.name)?);
+    let key = key(&role_name::addressed(&mut call.storage, DIRECTORY, &input.name)?);
     let mut role = call.storage.get::<Role>(&key)?.unwrap_or_default();
     role.change(input)?;
     call.storage.put(&key, &role)?;
@@ -199,7 +199,7 @@ async fn write(call: &mut Call<'_>, input: Write) -> Result<Reply, Error> {
 }
 
 async fn delete(call: &mut Call<'_>, input: Name) -> Result<Reply, Error> {
-    let name = Role::stored_name(call, &input.name)?;
+    let name = role_name::addressed(&mut call.storage, DIRECTORY, &input.name)?;
     call.storage.delete(&key(&name))?;
     Ok(Reply::default())
 }

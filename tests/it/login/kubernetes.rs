@@ -407,14 +407,17 @@ fn roles_that_were_stored_with_capitals_log_in_and_are_deleted() {
         scope.put("role/Twin", &stored).unwrap();
         scope.put("role/Old", &stored).unwrap();
     });
-    role(&server, "OLD", &json!({}));
+    let other = "auth/kubernetes/role/old";
+    for refused in [server.write(other, &json!({})), server.delete(other)] {
+        assert!(refused.unwrap_err().to_string().contains("stored as"));
+    }
     let jwt = Issuer::new("k").sign(&claims(&json!({})));
     for (given, stored) in [("old", "Old"), ("Twin", "Twin"), ("TWIN", "twin")] {
         let auth = log_in(&server, given, &jwt).unwrap();
         assert_eq!(auth.metadata["role"], stored);
         let renew = json!({"token": auth.client_token});
         server.write("auth/token/renew", &renew).unwrap();
-        server.delete(&format!("auth/kubernetes/role/{given}")).unwrap();
+        server.delete(&format!("auth/kubernetes/role/{stored}")).unwrap();
         assert!(server.write("auth/token/renew", &renew).is_err(), "{given}");
     }
 }
