@@ -125,6 +125,13 @@ impl Ask {
         let names =
             self.name_constraints.extension()?.or_else(|| request?.name_constraints.clone());
         let purposes = usage::of_authority(&self.ext_key_usage, &self.ext_key_usage_oids)?;
+        // RFC 6960, 4.2.2.2.
+        if purposes.is_none() && request.is_some_and(|request| request.may_sign_ocsp) {
+            return Err(Error::bad_request(
+                "with OCSPSigning the request's key could answer for all certificates of this \
+                 issuer: name the usages in ext_key_usage",
+            ));
+        }
         let asked = || request?.extensions.iter().find(|one| one.is_of(der::EXTENDED_KEY_USAGE));
         Ok(names.into_iter().chain(purposes.or_else(|| asked().cloned())).collect())
     }

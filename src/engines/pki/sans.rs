@@ -29,6 +29,8 @@ pub(super) struct Request {
     pub(super) extensions: Vec<Extension>,
     /// For an authority alone.
     pub(super) name_constraints: Option<Extension>,
+    /// Its extended key usages have `OCSPSigning`, or cannot be read.
+    pub(super) may_sign_ocsp: bool,
 }
 
 impl Request {
@@ -59,6 +61,7 @@ impl Request {
             ));
         }
         let (mut names, mut extensions, mut name_constraints) = (Vec::new(), Vec::new(), None);
+        let mut may_sign_ocsp = false;
         for attribute in info.iter_attributes() {
             let ParsedCriAttribute::ExtensionRequest(asked) = attribute.parsed_attribute() else {
                 continue;
@@ -70,6 +73,10 @@ impl Request {
                         names.push(general_name(name)?);
                     }
                 }
+                may_sign_ocsp |= match extension.parsed_extension() {
+                    ParsedExtension::ExtendedKeyUsage(usages) => usages.ocsp_signing,
+                    _ => oid == der::EXTENDED_KEY_USAGE,
+                };
                 if oid == der::NAME_CONSTRAINTS {
                     name_constraints =
                         Some(der::verbatim(oid, extension.critical, extension.value));
@@ -93,6 +100,7 @@ impl Request {
             public_key: info.subject_pki.raw.to_vec(),
             extensions,
             name_constraints,
+            may_sign_ocsp,
         })
     }
 }

@@ -208,3 +208,13 @@ fn a_role_judges_and_signs_a_requests_serial_number_and_other_names_beside_it() 
     assert!(subject(&signed).ends_with("=17"));
     assert!(extension(&signed, "2.5.29.17").ends_with(b"other"));
 }
+
+#[test]
+fn a_request_alone_makes_no_intermediate_its_issuer_s_responder() {
+    let server = ready();
+    let csr = csr(|params| params.extended_key_usages = vec![ExtendedKeyUsagePurpose::OcspSigning]);
+    let mut ask = json!({"csr": csr, "use_csr_values": true});
+    assert!(refused(&server, "root/sign-intermediate", &ask).contains("OCSPSigning"));
+    ask["ext_key_usage"] = "OCSPSigning".into();
+    write(&server, "root/sign-intermediate", &ask);
+}
