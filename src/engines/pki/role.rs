@@ -13,7 +13,7 @@ use crate::clock::Timestamp;
 use crate::framework::{Call, NoParams, Seconds};
 use crate::network::Network;
 use crate::policy;
-use crate::request::{Error, Params, Reply};
+use crate::request::{Error, Operation, Params, Reply};
 
 /// One list of fields, for the record, what is written and what is shown.
 macro_rules! role {
@@ -47,6 +47,12 @@ macro_rules! role {
             fn reset(&mut self, params: &Params) {
                 let is_null = |name: &str| params.get(name).is_some_and(Value::is_null);
                 $(if is_null(stringify!($field)) { self.$field = $default; })*
+                // Who takes a permission out does not mean to give it.
+                self.allow_ip_sans &= !is_null("allow_ip_sans");
+                self.allow_localhost &= !is_null("allow_localhost");
+                self.allow_wildcard_certificates &= !is_null("allow_wildcard_certificates");
+                self.client_flag &= !is_null("client_flag");
+                self.server_flag &= !is_null("server_flag");
             }
         }
     };
@@ -302,7 +308,9 @@ pub(super) async fn patch(call: &mut Call<'_>, input: Write) -> Result<Reply, Er
 fn save(call: &mut Call<'_>, mut role: Role, input: Write) -> Result<Reply, Error> {
     let name = input.name.clone();
     let (kind, has_bits) = (role.key_type.clone(), input.key_bits.is_some());
-    role.reset(&call.request.params);
+    if call.request.operation == Operation::Patch {
+        role.reset(&call.request.params);
+    }
     role.change(input);
     if role.key_type != kind && !has_bits {
         role.key_bits = 0;

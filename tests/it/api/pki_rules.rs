@@ -84,6 +84,7 @@ fn a_patch_resets_what_is_null_and_keeps_the_bits_of_the_same_key_type() {
     for (body, field, expected) in [
         (json!({"key_type": "rsa"}), "key_bits", json!(4096)),
         (json!({"allow_any_name": null}), "allow_any_name", json!(false)),
+        (json!({"allow_localhost": null}), "allow_localhost", json!(false)),
         (json!({"key_type": "ec"}), "key_bits", json!(256)),
         (json!({"key_type": null}), "key_bits", json!(2048)),
     ] {
