@@ -309,7 +309,8 @@ fn check_other(role: &Role, oid: &[u64], value: &str) -> Result<(), Error> {
             numbers.join(".")
         )));
     }
-    if of_oid.any(|(_, pattern)| names::glob(&pattern, value)) {
+    if !value.contains(char::is_control) && of_oid.any(|(_, pattern)| names::glob(&pattern, value))
+    {
         return Ok(());
     }
     Err(Error::BadRequest(format!(

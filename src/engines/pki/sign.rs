@@ -230,8 +230,10 @@ fn unheeded(role: &Role, ask: &Ask) -> Vec<String> {
 fn subject(role: &Role, ask: &Ask, common_name: &str) -> Result<Vec<u8>, Error> {
     let one = |text: &str| if text.is_empty() { Vec::new() } else { vec![text.to_owned()] };
     let serial_number = ask.serial_number.clone().unwrap_or_default();
-    let globs =
-        |patterns: &[String], text: &str| patterns.iter().any(|pattern| names::glob(pattern, text));
+    let globs = |patterns: &[String], text: &str| {
+        !text.contains(char::is_control)
+            && patterns.iter().any(|pattern| names::glob(pattern, text))
+    };
     if !serial_number.is_empty() && !globs(&role.allowed_serial_numbers, &serial_number) {
         return Err(Error::BadRequest(format!(
             "serial_number {serial_number} not allowed by this role"

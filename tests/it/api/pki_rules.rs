@@ -219,3 +219,19 @@ fn a_request_alone_makes_no_intermediate_its_issuer_s_responder() {
     ask["ext_key_usage"] = "OCSPSigning".into();
     write(&server, "root/sign-intermediate", &ask);
 }
+
+#[test]
+fn no_pattern_of_other_names_lets_a_control_character_pass() {
+    let server = ready();
+    let role = json!({
+        "allowed_other_sans": "1.2.3;utf8:*-dev", "allowed_user_ids": "*-dev",
+        "allowed_serial_numbers": "*-dev",
+    });
+    patch(&server, "roles/web", &role);
+    for (field, before) in [("other_sans", "1.2.3;utf8:"), ("user_ids", ""), ("serial_number", "")]
+    {
+        let ask = |name: &str| json!({"common_name": HOST, field: format!("{before}{name}")});
+        write(&server, "issue/web", &ask("root-dev"));
+        refused(&server, "issue/web", &ask("root\0-dev"));
+    }
+}
