@@ -70,7 +70,8 @@ stanza! {
         /// Whether a request with the header from anyone else is refused.
         pub x_forwarded_for_reject_not_authorized: bool = "true",
         /// Header in which these proxies tell a client's TLS certificate, for logins by it: in PEM
-        /// or base64, percent-encoded or not. They must take it out of what clients send.
+        /// or base64, percent-encoded or not. They must take it out of what clients send. No
+        /// certificate that is presented from their addresses then logs in.
         pub x_forwarded_for_client_cert_header: Option<String>,
         /// Proxies whose `X-Strongroom-Request-Id` is believed: a request that one sends again takes
         /// effect once.

@@ -17,7 +17,7 @@ use crate::text::percent_decode;
 pub(super) fn origin(
     rule: &ForwardedFor,
     headers: &HeaderMap,
-    origin: Origin,
+    mut origin: Origin,
 ) -> Result<Origin, Refusal> {
     let refused = |text: &str| Refusal::text(400, text);
     let sent: Vec<&str> = headers
@@ -26,6 +26,13 @@ pub(super) fn origin(
         .flat_map(|value| value.to_str().unwrap_or("?").split(','))
         .map(str::trim)
         .collect();
+    let is_authorized = origin
+        .remote
+        .is_some_and(|peer| rule.authorized.iter().any(|network| network.contains(peer.ip())));
+    if is_authorized && rule.client_certificate_header.is_some() {
+        // What the proxy itself presented is no client's, also where it names none.
+        origin.client_certificates.clear();
+    }
     if sent.is_empty() {
         return if rule.reject_not_present {
             Err(refused("missing x-forwarded-for header and configured to reject when not present"))
@@ -33,9 +40,6 @@ pub(super) fn origin(
             Ok(origin)
         };
     }
-    let is_authorized = origin
-        .remote
-        .is_some_and(|peer| rule.authorized.iter().any(|network| network.contains(peer.ip())));
     if !is_authorized {
         return if rule.reject_not_authorized {
             Err(refused("client address is not authorized for x-forwarded-for"))
@@ -51,19 +55,13 @@ pub(super) fn origin(
     let address =
         client.parse().map_err(|_| refused("x-forwarded-for does not hold an address"))?;
     let port = origin.remote.map_or(0, |peer| peer.port());
-    let mut origin = Origin { remote: Some(SocketAddr::new(address, port)), ..origin };
-    if let Some(name) = &rule.client_certificate_header {
-        // Possession was proven to the proxy. What the proxy itself presented is not the client's.
-        origin.client_certificates = match headers.get(name) {
-            None => Vec::new(),
-            Some(value) => vec![
-                value
-                    .to_str()
-                    .ok()
-                    .and_then(certificate)
-                    .ok_or_else(|| refused("the client certificate's header cannot be read"))?,
-            ],
-        };
+    origin.remote = Some(SocketAddr::new(address, port));
+    if let Some(value) = rule.client_certificate_header.as_ref().and_then(|name| headers.get(name))
+    {
+        // Possession was proven to the proxy.
+        let told = value.to_str().ok().and_then(certificate);
+        origin.client_certificates =
+            vec![told.ok_or_else(|| refused("the client certificate's header cannot be read"))?];
     }
     Ok(origin)
 }

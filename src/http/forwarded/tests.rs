@@ -107,3 +107,16 @@ fn a_proxys_client_certificate_is_taken_in_its_usual_forms() {
     let stranger = chain("192.0.2.9:99", Some(&STANDARD.encode(&der))).unwrap();
     assert_eq!(stranger, [b"the proxy's own".to_vec()]);
 }
+
+#[test]
+fn a_proxy_that_names_no_client_lends_it_no_certificate() {
+    let rule = ForwardedFor {
+        client_certificate_header: Some(HeaderName::from_static("x-client-cert")),
+        reject_not_present: false,
+        ..rule()
+    };
+    for (peer, kept) in [("10.0.0.1:99", 0), ("192.0.2.9:99", 1)] {
+        let own = Origin { remote: peer.parse().ok(), client_certificates: vec![b"own".to_vec()] };
+        assert_eq!(origin(&rule, &HeaderMap::new(), own).unwrap().client_certificates.len(), kept);
+    }
+}
