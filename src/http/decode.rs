@@ -222,8 +222,10 @@ fn query_pairs(query: &str) -> Result<Vec<(String, String)>, Refusal> {
         let text = format!("the query has more than {QUERY_PAIRS_MAX} parameters");
         return Err(Refusal::text(400, text));
     }
-    path::pairs(query)
-        .ok_or_else(|| Refusal::text(400, "the query is not valid percent-encoded UTF-8"))
+    let pairs = path::pairs(query)
+        .ok_or_else(|| Refusal::text(400, "the query is not valid percent-encoded UTF-8"))?;
+    pairs.iter().try_for_each(|(name, _)| json::check_name(name))?;
+    Ok(pairs)
 }
 
 /// Repeated names become a list.
@@ -270,6 +272,7 @@ fn form_params(body: &[u8], limits: JsonLimits) -> Result<Params, Refusal> {
     form_fields(body, limits)?;
     let mut params = Params::new();
     for (name, value) in path::pairs(text).ok_or_else(invalid)? {
+        json::check_name(&name)?;
         // JSON in a shell's quotes, or behind a byte order mark: audit hashes no names.
         if name.contains(['{', '"']) {
             return Err(Refusal::text(

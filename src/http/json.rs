@@ -4,6 +4,7 @@ use serde::Deserialize as _;
 use serde_json::Value;
 
 use super::settings::JsonLimits;
+use crate::request::json::NUMBER_MEMBER;
 use crate::request::{Error, Params};
 
 /// Numbers keep their text: nothing is rounded.
@@ -26,7 +27,7 @@ pub(super) fn object(body: &[u8], limits: JsonLimits) -> Result<Params, Error> {
 }
 
 /// The memory that the parsed body will take at most, roughly, in bytes. Counts without
-/// allocating. What it counts is at least what a parser would make of the body, be
+/// building it. What it counts is at least what a parser would make of the body, be
 /// it valid or not.
 pub(super) fn weigh(body: &[u8], limits: JsonLimits) -> Result<usize, Error> {
     let (mut depth, mut strings, mut members) = (0_usize, 0_usize, 0_usize);
@@ -35,7 +36,11 @@ pub(super) fn weigh(body: &[u8], limits: JsonLimits) -> Result<usize, Error> {
         match byte {
             b'"' => {
                 strings += 1;
-                bytes = after_string(bytes.as_slice()).iter();
+                let within = bytes.as_slice();
+                bytes = after_string(within).iter();
+                if let [b'$' | b'\\', ..] = within {
+                    check_quoted(body.split_at(body.len() - within.len() - 1).1, bytes.as_slice())?;
+                }
             }
             b'{' | b'[' => {
                 depth += 1;
@@ -56,6 +61,27 @@ pub(super) fn weigh(body: &[u8], limits: JsonLimits) -> Result<usize, Error> {
         }
     }
     Ok(members * MEMBER_BYTES + strings * STRING_BYTES)
+}
+
+/// Refuses the one name that could be stored and then not be read.
+pub(super) fn check_name(name: &str) -> Result<(), Error> {
+    if name == NUMBER_MEMBER {
+        return Err(Error::BadRequest(format!("the name {name:?} is reserved: choose another")));
+    }
+    Ok(())
+}
+
+/// Checks the string with which `from` begins and that `after` follows, where it is a name.
+fn check_quoted(from: &[u8], after: &[u8]) -> Result<(), Error> {
+    let quoted = from.split_at(from.len() - after.len()).0;
+    let lengths = NUMBER_MEMBER.len() + 2..=NUMBER_MEMBER.len() * r"\u0000".len() + 2;
+    if lengths.contains(&quoted.len())
+        && after.trim_ascii_start().starts_with(b":")
+        && let Ok(name) = serde_json::from_slice::<String>(quoted)
+    {
+        check_name(&name)?;
+    }
+    Ok(())
 }
 
 /// What follows the string that `rest` is in.

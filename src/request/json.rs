@@ -7,6 +7,10 @@ use serde_json::Value;
 
 use super::Params;
 
+/// The member as which `serde_json` hands out a number, so that all its digits are kept. An object that
+/// begins with one of this name is read as a number, or not at all.
+pub const NUMBER_MEMBER: &str = "$serde_json::private::Number";
+
 pub fn of_value(value: &Value) -> Vec<u8> {
     let mut json = Vec::with_capacity(room_for_value(value));
     write_value(&mut json, value);

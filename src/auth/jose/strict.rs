@@ -6,6 +6,8 @@ use std::fmt;
 use serde::de::{Deserialize, Deserializer, Error as _, MapAccess, SeqAccess, Visitor};
 use serde_json::{Map, Number, Value};
 
+use crate::request::json::NUMBER_MEMBER;
+
 pub(super) struct Strict(Value);
 
 /// `None` where the bytes are no object, or one with a member that is named twice.
@@ -66,7 +68,7 @@ impl<'de> Visitor<'de> for Whatever {
     fn visit_map<A: MapAccess<'de>>(self, mut members: A) -> Result<Value, A::Error> {
         let mut object = Map::new();
         while let Some(name) = members.next_key::<String>()? {
-            if name == NUMBER {
+            if name == NUMBER_MEMBER {
                 let digits: String = members.next_value()?;
                 let number: Number = digits.parse().map_err(A::Error::custom)?;
                 return Ok(Value::Number(number));
@@ -80,6 +82,3 @@ impl<'de> Visitor<'de> for Whatever {
         Ok(Value::Object(object))
     }
 }
-
-/// As which `serde_json` hands out a number, so that all its digits are kept.
-const NUMBER: &str = "$serde_json::private::Number";

@@ -245,3 +245,20 @@ fn queries_and_forms_that_would_grow_many_times_are_refused() {
     let form = |body| decoded("POST", "/v1/a", &[FORM], body);
     assert!(form("a=%01\r\n\tb").is_ok() && form("a=\u{1}").is_err());
 }
+
+#[test]
+fn a_name_that_would_be_read_as_a_number_is_refused_however_it_is_written() {
+    let name = crate::request::json::NUMBER_MEMBER;
+    let escaped = name.bytes().map(|byte| format!("\\u{byte:04x}")).collect::<Vec<_>>().concat();
+    let post = |body: String| decoded("POST", "/v1/a", &[FORM], &body);
+    for result in [
+        post(format!(r#"{{"a":{{"{name}":"1"}}}}"#)),
+        post(format!(r#"{{"a":1,"{escaped}" :"x"}}"#)),
+        post(format!("{name}=x")),
+        decoded("GET", &format!("/v1/a?{name}=x"), &[], ""),
+    ] {
+        assert!(result.is_err_and(|refusal| refusal.errors.concat().contains("reserved")));
+    }
+    assert!(post(format!(r#"{{"{name}s":"{name}"}}"#)).is_ok());
+    assert!(post(r#"{"$\"#.into()).is_err());
+}
