@@ -121,25 +121,38 @@ struct Heartbeats {
 }
 
 impl Heartbeats {
-    async fn open(client: &mut RaftClient<Channel>) -> Result<Self, tonic::Status> {
+    /// As [`Self::ask`]. The question goes with the call: two round trips may not fit into a
+    /// heartbeat's time where one does, and then none would be answered after one that was late.
+    async fn open(
+        client: &mut RaftClient<Channel>,
+        question: proto::AppendRequest,
+    ) -> Result<(proto::AppendResponse, Self), tonic::Status> {
         let (questions, receiver) = mpsc::channel(1);
+        questions.send(question).await.map_err(|_| Self::ended())?;
         let sent = futures_util::stream::unfold(receiver, |mut receiver| async move {
             receiver.recv().await.map(|question| (question, receiver))
         });
         let answers = client.append_stream(sent).await?.into_inner();
-        Ok(Self { questions, answers })
+        Self { questions, answers }.answer().await
     }
 
     /// The answer, and the call for the next question: whoever gives up waiting gives up the call,
     /// so that no answer is taken for another's.
     async fn ask(
-        mut self,
+        self,
         question: proto::AppendRequest,
     ) -> Result<(proto::AppendResponse, Self), tonic::Status> {
-        let ended = || tonic::Status::unavailable("the call for heartbeats has ended");
-        self.questions.send(question).await.map_err(|_| ended())?;
-        let answer = self.answers.message().await?.ok_or_else(ended)?;
+        self.questions.send(question).await.map_err(|_| Self::ended())?;
+        self.answer().await
+    }
+
+    async fn answer(mut self) -> Result<(proto::AppendResponse, Self), tonic::Status> {
+        let answer = self.answers.message().await?.ok_or_else(Self::ended)?;
         Ok((answer, self))
+    }
+
+    fn ended() -> tonic::Status {
+        tonic::Status::unavailable("the call for heartbeats has ended")
     }
 }
 
@@ -155,7 +168,7 @@ impl Connection {
                 return Ok(answer);
             }
         }
-        let (answer, open) = Heartbeats::open(&mut self.client).await?.ask(question).await?;
+        let (answer, open) = Heartbeats::open(&mut self.client, question).await?;
         self.heartbeats = Some(open);
         Ok(answer)
     }
@@ -200,7 +213,7 @@ impl RaftNetworkV2<TypeConfig> for Connection {
             tokio::time::sleep_until(until).await;
         }
         let (asked, _timed) = (Instant::now(), Timed::begin(self.measured.heartbeat.clone()));
-        let response = within(option.soft_ttl(), self.heartbeat(message)).await?;
+        let response = within(option.hard_ttl(), self.heartbeat(message)).await?;
         self.statuses.heartbeats.note_answer(self.header.target, asked, asked.elapsed());
         self.note(&response);
         decode_append(&response, request.prev_log_id)

@@ -26,6 +26,8 @@ struct Echo {
     silent: Arc<Notify>,
     /// Where given, each message is accepted once this has ended.
     script: Option<Script>,
+    /// Says nothing to a call before its first message is there.
+    is_reticent: bool,
     /// Gets the snapshots, which are never answered.
     snapshots: Option<mpsc::Sender<Streaming<proto::SnapshotChunk>>>,
 }
@@ -53,10 +55,14 @@ impl Raft for Echo {
             });
             return Ok(Response::new(Box::pin(answers)));
         }
-        let state = Some((request.into_inner(), self.silent.clone()));
+        let mut questions = Box::pin(request.into_inner().peekable());
+        if self.is_reticent {
+            questions.as_mut().peek().await;
+        }
+        let state = Some((questions, self.silent.clone()));
         let answers = futures_util::stream::unfold(state, |state| async move {
             let (mut questions, silent) = state?;
-            let applied = questions.message().await.ok()??.committed?.index;
+            let applied = questions.try_next().await.ok()??.committed?.index;
             if applied == SILENT {
                 silent.notify_one();
                 std::future::pending::<()>().await;
@@ -179,6 +185,16 @@ async fn each_heartbeat_has_its_own_answer_whatever_became_of_the_one_before() {
         }
     }
     assert_eq!(applied, [1, 2, 3, LAST, 4, 5]);
+    serving.abort();
+}
+
+#[tokio::test]
+async fn the_first_heartbeat_of_a_call_takes_one_round_trip() {
+    let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
+    let (mut network, serving) = echoing(listener, Echo { is_reticent: true, ..Echo::default() });
+    let mut connection = network.new_heartbeat_client(8, &NodeInfo::default()).await;
+    let answer = tokio::time::timeout(Duration::from_secs(30), connection.heartbeat(heartbeat(1)));
+    answer.await.expect("it waits for the call to be taken").unwrap();
     serving.abort();
 }
 
