@@ -39,6 +39,7 @@ pub mod key;
 pub mod kms;
 pub mod lease;
 pub mod log;
+mod log_rotation;
 pub mod namespace;
 pub mod proto;
 pub mod quota;

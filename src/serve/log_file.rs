@@ -8,6 +8,7 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use crate::clock::{Clock, Timestamp};
+use crate::log_rotation;
 
 /// When a file is put aside, and how many stay.
 #[derive(Clone, Copy, Debug, Default, Eq, PartialEq)]
@@ -75,49 +76,12 @@ impl LogFile {
     }
 
     fn rotate(&self, current: &mut Open, now: Timestamp) -> io::Result<()> {
-        let mut number = now.0;
-        while self.aside(number).symlink_metadata().is_ok() {
-            number = number.saturating_add(1);
-        }
-        fs::rename(&self.path, self.aside(number))?;
+        log_rotation::put_aside(&self.path, now)?;
         *current = open(&self.path, now)?;
-        self.prune()
-    }
-
-    /// `strongroom.log` is put aside as `strongroom-1795502400000.log`: milliseconds since 1970.
-    fn aside(&self, number: u64) -> PathBuf {
-        let (stem, end) = self.name();
-        self.path.with_file_name(format!("{stem}-{number}{end}"))
-    }
-
-    fn name(&self) -> (String, String) {
-        let stem = self.path.file_stem().unwrap_or_default().to_string_lossy().into_owned();
-        let end = self.path.extension().map(|end| format!(".{}", end.to_string_lossy()));
-        (stem, end.unwrap_or_default())
-    }
-
-    fn prune(&self) -> io::Result<()> {
-        let keep = match self.rotation.files_max {
-            0 => return Ok(()),
-            count => usize::try_from(count).unwrap_or(0),
-        };
-        let folder = self.path.parent().filter(|folder| !folder.as_os_str().is_empty());
-        let (stem, end) = self.name();
-        let mut numbers = Vec::new();
-        for entry in fs::read_dir(folder.unwrap_or(Path::new(".")))? {
-            let name = entry?.file_name().to_string_lossy().into_owned();
-            let number = name
-                .strip_prefix(&stem)
-                .and_then(|rest| rest.strip_prefix('-'))
-                .and_then(|rest| rest.strip_suffix(&end))
-                .and_then(|digits| digits.parse::<u64>().ok());
-            numbers.extend(number);
+        match self.rotation.files_max {
+            0 => Ok(()),
+            count => log_rotation::prune(&self.path, usize::try_from(count).unwrap_or(0)),
         }
-        numbers.sort_unstable_by(|left, right| right.cmp(left));
-        for number in numbers.into_iter().skip(keep) {
-            fs::remove_file(self.aside(number))?;
-        }
-        Ok(())
     }
 
     fn lock(&self) -> MutexGuard<'_, Open> {

@@ -7,7 +7,7 @@ use std::os::unix::fs::{
     DirBuilderExt as _, FileTypeExt as _, MetadataExt as _, OpenOptionsExt as _,
     PermissionsExt as _,
 };
-use std::path::{Path, PathBuf};
+use std::path::Path;
 use std::sync::Arc;
 
 use rustix::fs::OFlags;
@@ -17,6 +17,7 @@ use super::{Sink, Unwritten};
 use crate::audit::options::FileOptions;
 use crate::audit_log::{Sealed, Tail};
 use crate::clock::{Clock, Timestamp};
+use crate::log_rotation;
 
 pub(super) struct File {
     options: FileOptions,
@@ -51,12 +52,7 @@ impl File {
         if !is_regular || bytes == 0 || !(is_long || is_old) {
             return Ok(());
         }
-        let path = &self.options.path;
-        let mut number = now.0;
-        while aside(path, number).symlink_metadata().is_ok() {
-            number = number.saturating_add(1);
-        }
-        fs::rename(path, aside(path, number))?;
+        log_rotation::put_aside(&self.options.path, now)?;
         // The chain goes on: the next file begins where this one ends.
         (self.open, _) = open(&self.options, now)?;
         // That an old one stays is no reason to refuse a record.
@@ -71,24 +67,7 @@ impl File {
         if keep == 0 {
             return Ok(());
         }
-        let path = &self.options.path;
-        let (stem, end) = name(path);
-        let folder = path.parent().filter(|folder| !folder.as_os_str().is_empty());
-        let mut numbers = Vec::new();
-        for entry in fs::read_dir(folder.unwrap_or(Path::new(".")))? {
-            let name = entry?.file_name().to_string_lossy().into_owned();
-            let number = name
-                .strip_prefix(&stem)
-                .and_then(|rest| rest.strip_prefix('-'))
-                .and_then(|rest| rest.strip_suffix(&end))
-                .and_then(|digits| digits.parse::<u64>().ok());
-            numbers.extend(number);
-        }
-        numbers.sort_unstable_by(|left, right| right.cmp(left));
-        for number in numbers.into_iter().skip(keep) {
-            fs::remove_file(aside(path, number))?;
-        }
-        Ok(())
+        log_rotation::prune(&self.options.path, keep)
     }
 }
 
@@ -188,18 +167,6 @@ fn read_tail(path: &Path, length: u64) -> io::Result<Tail> {
             return Ok(Tail { head: head.map(|sealed| sealed.head), torn });
         }
     }
-}
-
-/// `audit.log` is put aside as `audit-1795502400000.log`: milliseconds since 1970.
-fn aside(path: &Path, number: u64) -> PathBuf {
-    let (stem, end) = name(path);
-    path.with_file_name(format!("{stem}-{number}{end}"))
-}
-
-fn name(path: &Path) -> (String, String) {
-    let stem = path.file_stem().unwrap_or_default().to_string_lossy().into_owned();
-    let end = path.extension().map(|end| format!(".{}", end.to_string_lossy()));
-    (stem, end.unwrap_or_default())
 }
 
 const STEP_BYTES: u64 = 64 << 10;

@@ -41,7 +41,12 @@ fn a_file_that_would_be_too_long_is_put_aside_first() {
     // Two within one millisecond do not overwrite each other.
     assert_eq!(
         files(folder.path()),
-        of(&[("a-7.log", "1234"), ("a-8.log", "5"), ("a-9.log", "long line"), ("a.log", "6")]),
+        of(&[
+            ("a-0000000000007.log", "1234"),
+            ("a-0000000000008.log", "5"),
+            ("a-0000000000009.log", "long line"),
+            ("a.log", "6")
+        ]),
     );
 }
 
@@ -57,21 +62,32 @@ fn a_file_that_is_too_old_is_put_aside() {
         clock.0.store(time, Ordering::Relaxed);
         log.write(event.as_bytes()).unwrap();
     }
-    let expected =
-        [("strongroom-10.log", "ab"), ("strongroom-20.log", "cd"), ("strongroom.log", "e")];
+    let expected = [
+        ("strongroom-0000000000010.log", "ab"),
+        ("strongroom-0000000000020.log", "cd"),
+        ("strongroom.log", "e"),
+    ];
     assert_eq!(files(&path), of(&expected));
 }
 
 #[test]
 fn only_so_many_files_stay_aside() {
     for (files_max, expected) in [
-        (0, vec![("x-1", "a"), ("x-2", "b"), ("x-3", "c"), ("x", "d")]),
-        (2, vec![("x-2", "b"), ("x-3", "c"), ("x", "d")]),
+        (
+            0,
+            vec![
+                ("x-0000000000001", "a"),
+                ("x-0000000000002", "b"),
+                ("x-0000000000003", "c"),
+                ("x", "d"),
+            ],
+        ),
+        (2, vec![("x-0000000000002", "b"), ("x-0000000000003", "c"), ("x", "d")]),
         (-1, vec![("x", "d")]),
     ] {
         let folder = tempfile::tempdir().unwrap();
         // Others' files stay.
-        let others = [("x-1.log", "o"), ("x-old", "o"), ("y-1", "o")];
+        let others = [("x-0000000000001.log", "o"), ("x-old", "o"), ("y-0000000000001", "o")];
         for (name, text) in others {
             fs::write(folder.path().join(name), text).unwrap();
         }
@@ -92,11 +108,11 @@ fn a_file_is_gone_on_with_and_opened_again_where_another_program_moved_it() {
     let folder = tempfile::tempdir().unwrap();
     let path = folder.path().join("a.log");
     fs::write(&path, "before\n").unwrap();
-    let rotation = Rotation { bytes_max: 10, ..Rotation::default() };
+    let rotation = Rotation { bytes_max: 20, ..Rotation::default() };
     let log = LogFile::open(&path, rotation, Arc::new(SetClock(1.into()))).unwrap();
     log.write(b"on\n").unwrap();
     fs::rename(&path, folder.path().join("moved")).unwrap();
-    log.write(b"\n").unwrap_err();
+    log.write(b"\n").unwrap();
     log.reopen().unwrap();
     log.write(b"anew").unwrap();
     assert_eq!(files(folder.path()), of(&[("a.log", "anew"), ("moved", "before\non\n\n")]));

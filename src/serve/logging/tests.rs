@@ -62,13 +62,13 @@ fn a_log_file_that_fails_is_told_once_on_the_console() {
     let folder = tempfile::tempdir().unwrap();
     let console = folder.path().join("console");
     let rotation = Rotation { bytes_max: 1, age_max: Duration::ZERO, files_max: 0 };
-    let path = folder.path().join("a.log");
+    let path = folder.path().join("logs/");
     let file = LogFile::open(&path, rotation, Arc::new(SystemClock)).unwrap();
     let sink = Sink::start(File::create(&console).unwrap(), Some(Arc::new(file))).unwrap();
     (&sink).write_all(b"1\n").unwrap();
     (&sink).flush().unwrap();
     // What cannot be put aside is written on.
-    std::fs::remove_file(&path).unwrap();
+    std::fs::remove_dir_all(&path).unwrap();
     (&sink).write_all(b"2\n").unwrap();
     (&sink).write_all(b"3\n").unwrap();
     (&sink).flush().unwrap();

@@ -54,12 +54,12 @@ fn files_are_put_aside_by_length_and_age_and_the_oldest_go() {
     let mut file = File::open(options, clock.clone()).unwrap();
     file.write(&lines(&["12345"])).unwrap();
     file.write(&lines(&["67890"])).unwrap();
-    assert_eq!(names(folder.path()), ["a-100000.log", "a.log"]);
+    assert_eq!(names(folder.path()), ["a-0000000100000.log", "a.log"]);
     *clock.0.lock().unwrap() = Timestamp::from_seconds(160);
     file.write(&lines(&["x"])).unwrap();
     file.write(&lines(&["a line that is longer than a whole file"])).unwrap();
-    assert_eq!(names(folder.path()), ["a-160000.log", "a-160001.log", "a.log"]);
-    assert_eq!(fs::read_to_string(folder.path().join("a-160000.log")).unwrap(), "67890\n");
+    assert_eq!(names(folder.path()), ["a-0000000160000.log", "a-0000000160001.log", "a.log"]);
+    assert_eq!(fs::read_to_string(folder.path().join("a-0000000160000.log")).unwrap(), "67890\n");
 }
 
 #[test]
@@ -138,4 +138,20 @@ fn a_full_device_is_an_error_and_leaves_nothing() {
     let unwritten = file.write(&lines(&["1"])).unwrap_err();
     assert_eq!(unwritten.error.kind(), io::ErrorKind::StorageFull);
     assert!(!unwritten.partial);
+}
+
+#[test]
+fn rotation_deletes_no_file_of_others_nor_misses_one_that_they_have_moved() {
+    let folder = tempfile::tempdir().unwrap();
+    let path = folder.path().join("a.log");
+    let options = FileOptions { rotate_bytes: 1, rotate_max_files: 1, ..options(&path) };
+    let mut file = File::open(options, at(1_700_000_000)).unwrap();
+    let others = ["a-2.log", "a-20261231.log", "a-20261231235959.log"];
+    for other in others {
+        file.write(&lines(&["x"])).unwrap();
+        fs::rename(&path, folder.path().join(other)).unwrap();
+    }
+    file.write(&lines(&["y"])).unwrap();
+    file.write(&lines(&["z"])).unwrap();
+    assert_eq!(names(folder.path()), [&["a-1700000000000.log"][..], &others, &["a.log"]].concat());
 }

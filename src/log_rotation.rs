@@ -1,0 +1,58 @@
+//! Log files that are put aside, the server's and audit's: `a.log` becomes `a-1795502400000.log`, by
+//! milliseconds since 1970.
+
+use std::path::{Path, PathBuf};
+use std::{fs, io};
+
+use crate::clock::Timestamp;
+
+/// Under a name that is free. One that another program has moved is aside already.
+///
+/// # Errors
+/// Where it cannot be renamed.
+pub(crate) fn put_aside(path: &Path, now: Timestamp) -> io::Result<()> {
+    let mut number = now.0;
+    while aside(path, number).symlink_metadata().is_ok() {
+        number = number.saturating_add(1);
+    }
+    match fs::rename(path, aside(path, number)) {
+        Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(()),
+        result => result,
+    }
+}
+
+/// Deletes those that were put aside, but for the newest `keep`.
+///
+/// # Errors
+/// Where the folder cannot be read, or one not be deleted.
+pub(crate) fn prune(path: &Path, keep: usize) -> io::Result<()> {
+    let (stem, end) = name(path);
+    let folder = path.parent().filter(|folder| !folder.as_os_str().is_empty());
+    let mut numbers = Vec::new();
+    for entry in fs::read_dir(folder.unwrap_or(Path::new(".")))? {
+        let name = entry?.file_name().to_string_lossy().into_owned();
+        let number = name
+            .strip_prefix(&stem)
+            .and_then(|rest| rest.strip_prefix('-'))
+            .and_then(|rest| rest.strip_suffix(&end))
+            .filter(|digits| digits.len() == DIGITS)
+            .and_then(|digits| digits.parse::<u64>().ok());
+        numbers.extend(number);
+    }
+    numbers.sort_unstable_by(|left, right| right.cmp(left));
+    numbers.into_iter().skip(keep).try_for_each(|number| fs::remove_file(aside(path, number)))
+}
+
+fn aside(path: &Path, number: u64) -> PathBuf {
+    let (stem, end) = name(path);
+    path.with_file_name(format!("{stem}-{number:0DIGITS$}{end}"))
+}
+
+fn name(path: &Path) -> (String, String) {
+    let stem = path.file_stem().unwrap_or_default().to_string_lossy().into_owned();
+    let end = path.extension().map(|end| format!(".{}", end.to_string_lossy()));
+    (stem, end.unwrap_or_default())
+}
+
+/// With more or fewer it is another's file, such as `a-2.log` or `a-20261231.log`.
+const DIGITS: usize = 13;
