@@ -49,7 +49,7 @@ stanza! {
         pub http_read_header_timeout: Duration = "10s",
         /// How long a whole request may take to arrive; 0 is without limit.
         pub http_read_timeout: Duration = "30s",
-        /// How long a response may take to be sent; 0 is without limit.
+        /// How long a client may take no byte of its responses; 0 is 60 seconds.
         pub http_write_timeout: Duration = "0",
         /// Largest body of a request; -1 is without limit. Snapshots are exempt.
         pub max_request_size: SizeLimit = "32MiB",

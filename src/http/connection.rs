@@ -134,7 +134,9 @@ async fn serve<I: Read + Write + Send + Unpin + 'static>(
     let builder = builder(settings.header_bytes_max);
     let mut connection = pin!(builder.serve_connection(stream, answer));
     let mut closing = false;
-    let shortest = settings.header_timeout.into_iter().chain(settings.idle_timeout).min();
+    let times = [settings.header_timeout, settings.idle_timeout, settings.write_timeout];
+    let shortest = times.into_iter().flatten().min();
+    let stalled = || activity.write_deadline(settings.write_timeout);
     loop {
         let deadline = activity.deadline(settings.header_timeout, settings.idle_timeout);
         let until = match deadline {
@@ -145,7 +147,8 @@ async fn serve<I: Read + Write + Send + Unpin + 'static>(
         };
         // No deadline that begins meanwhile ends before the shortest time is over: so requests need not
         // tell of themselves, and set no timer.
-        let look = until.into_iter().chain(shortest.map(|time| Instant::now() + time)).min();
+        let look = [until, stalled(), shortest.map(|time| Instant::now() + time)];
+        let look = look.into_iter().flatten().min();
         tokio::select! {
             // What has come is read before its time is judged: the processor may have been elsewhere.
             biased;
@@ -156,6 +159,7 @@ async fn serve<I: Read + Write + Send + Unpin + 'static>(
                 return;
             }
             () = reached(look) => match deadline {
+                _ if stalled().is_some_and(|at| at <= Instant::now()) => return,
                 _ if look != until => {}
                 // What has come since moves it.
                 _ if deadline != activity.deadline(settings.header_timeout, settings.idle_timeout) => {}

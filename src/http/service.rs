@@ -28,7 +28,7 @@ use super::forwarded;
 use super::path::{self, Printable, Route};
 use super::request_id;
 use super::status::Refusal;
-use super::timeouts::InFlight;
+use super::timeouts::{InFlight, Unsent};
 use super::{Answer, BodyRule, Download, Handler, ListenerSettings, MetricsAccess, Tls};
 use crate::request::{self, Error, Operation};
 use crate::rng::Uuids;
@@ -55,18 +55,19 @@ pub(super) struct Service {
 /// An answer's body. The request is at work until it is sent.
 pub(super) struct AnswerBody {
     inner: UnsyncBoxBody<Bytes, io::Error>,
-    _in_flight: InFlight,
+    in_flight: InFlight,
 }
 
 impl Body for AnswerBody {
-    type Data = Bytes;
+    type Data = Unsent;
     type Error = io::Error;
 
     fn poll_frame(
         mut self: Pin<&mut Self>,
         cx: &mut Context<'_>,
-    ) -> Poll<Option<io::Result<Frame<Bytes>>>> {
-        Pin::new(&mut self.inner).poll_frame(cx)
+    ) -> Poll<Option<io::Result<Frame<Unsent>>>> {
+        let polled = Pin::new(&mut self.inner).poll_frame(cx);
+        polled.map_ok(|frame| frame.map_data(|bytes| self.in_flight.unsent(bytes)))
     }
 
     fn is_end_stream(&self) -> bool {
@@ -336,7 +337,7 @@ impl Service {
             Some(download) => StreamBody::new(download.chunks.map_ok(Frame::data)).boxed_unsync(),
             None => Full::new(bytes).map_err(|never| match never {}).boxed_unsync(),
         };
-        let body = AnswerBody { inner: body, _in_flight: in_flight };
+        let body = AnswerBody { inner: body, in_flight };
         let mut response = Response::new(body);
         *response.status_mut() = encoded.status;
         let headers = response.headers_mut();

@@ -9,6 +9,7 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::task::{Context, Poll, ready};
 use std::time::Duration;
 
+use bytes::{Buf, Bytes};
 use tokio::io::{AsyncRead, AsyncReadExt as _, AsyncWrite, ReadBuf};
 use tokio::time::{Instant, Sleep, sleep};
 
@@ -32,6 +33,10 @@ struct State {
     is_cut_off: bool,
     /// It has carried a request.
     is_used: bool,
+    /// How many [`Unsent`] are watched.
+    unsent: usize,
+    /// Since when there are some, and no byte of any was taken.
+    unsent_since: Instant,
 }
 
 /// When a connection has had its time, and for what.
@@ -51,6 +56,8 @@ impl Activity {
             multiplexed: false,
             is_cut_off: false,
             is_used: false,
+            unsent: 0,
+            unsent_since: Instant::now(),
         };
         Arc::new(Self {
             state: Mutex::new(state),
@@ -99,6 +106,12 @@ impl Activity {
         }
     }
 
+    /// When a client of HTTP/2 will have taken nothing of its answers for `time`.
+    pub(super) fn write_deadline(&self, time: Option<Duration>) -> Option<Instant> {
+        let state = self.state();
+        state.unsent_since.checked_add(time.filter(|_| state.unsent > 0)?)
+    }
+
     fn received(&self) {
         let mut state = self.state();
         if state.in_flight == 0 && state.head_since.is_none() && !state.multiplexed {
@@ -119,6 +132,18 @@ impl InFlight {
     pub(super) fn cut_off(&self) {
         self.0.state().is_cut_off = true;
     }
+
+    pub(super) fn unsent(&self, bytes: Bytes) -> Unsent {
+        let mut state = self.0.state();
+        if !state.multiplexed {
+            return Unsent { bytes, watcher: None };
+        }
+        if state.unsent == 0 {
+            state.unsent_since = Instant::now();
+        }
+        state.unsent += 1;
+        Unsent { bytes, watcher: Some(Arc::clone(&self.0)) }
+    }
 }
 
 impl Drop for InFlight {
@@ -127,6 +152,38 @@ impl Drop for InFlight {
         let mut state = self.0.state();
         state.in_flight = state.in_flight.saturating_sub(1);
         state.idle_since = Instant::now();
+    }
+}
+
+/// A piece of an answer. A client of HTTP/2 can hold it back by flow control (RFC 9113, 5.2), of which
+/// [`Watched`] sees nothing.
+pub(super) struct Unsent {
+    bytes: Bytes,
+    watcher: Option<Arc<Activity>>,
+}
+
+impl Buf for Unsent {
+    fn remaining(&self) -> usize {
+        self.bytes.len()
+    }
+
+    fn chunk(&self) -> &[u8] {
+        &self.bytes
+    }
+
+    fn advance(&mut self, count: usize) {
+        self.bytes.advance(count);
+        if let Some(activity) = self.watcher.as_ref().filter(|_| count > 0) {
+            activity.state().unsent_since = Instant::now();
+        }
+    }
+}
+
+impl Drop for Unsent {
+    fn drop(&mut self) {
+        if let Some(activity) = &self.watcher {
+            activity.state().unsent -= 1;
+        }
     }
 }
 

@@ -70,3 +70,19 @@ async fn each_state_of_a_connection_has_its_deadline() {
     activity.received();
     assert!(matches!(deadline(), Deadline::Idle(_)));
 }
+
+#[test]
+fn a_byte_that_is_taken_gives_more_time_and_one_more_answer_does_not() {
+    let (activity, second) = (Activity::new(), Duration::from_secs(1));
+    activity.multiplexed();
+    let deadline = || activity.write_deadline(IDLE);
+    let mut first = activity.begin().unsent("ab".into());
+    activity.state().unsent_since -= second;
+    let before = deadline().unwrap();
+    let other = activity.begin().unsent("c".into());
+    assert_eq!(deadline(), Some(before));
+    bytes::Buf::advance(&mut first, 1);
+    assert!(deadline() >= Some(before + second));
+    drop((first, other));
+    assert_eq!(deadline(), None);
+}

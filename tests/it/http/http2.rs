@@ -114,3 +114,19 @@ async fn an_idle_connection_ends_in_order() {
     assert!(!text(response).await.is_empty());
     ended.await.unwrap().unwrap();
 }
+
+#[tokio::test]
+async fn a_client_whose_window_stays_shut_does_not_hold_its_answer_forever() {
+    let time = Some(Duration::from_millis(50));
+    let server = Server::start(|settings| settings.write_timeout = time).await;
+    // With a window of one byte, hyper has handed the whole answer on.
+    for (window, path) in [(0, "/v1/a"), (1, "/v1/a"), (1, "/v1/download")] {
+        let stream = TokioIo::new(TcpStream::connect(server.address()).await.unwrap());
+        let mut builder = http2::Builder::new(TokioExecutor::new());
+        let (mut sender, connection) =
+            builder.initial_stream_window_size(window).handshake(stream).await.unwrap();
+        let _unread = sender.send_request(request("GET", path, ""));
+        let ended = tokio::time::timeout(Duration::from_secs(30), connection).await;
+        assert!(ended.is_ok(), "{window} {path}");
+    }
+}
