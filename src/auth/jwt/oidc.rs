@@ -319,6 +319,11 @@ async fn posted(call: &mut Call<'_>, input: Posted) -> Result<Reply, Error> {
         Err(error) => return Err(error),
     };
     let mount = mount_of(&login.redirect_uri);
+    // An ID token is bound to no redirect. A stranger may begin a command line's login, which has no code,
+    // and have another's browser post here instead; browsers tell their `Origin` (RFC 6454, 7.3).
+    if mount.is_none() && call.request.headers.contains_key("origin") {
+        return refuse("This login was not begun in a browser.");
+    }
     // Who was sent to the provider by a stranger has their own page, which does not tell the stranger.
     let code = mount.map(|_| call.rng.base62(32)).unwrap_or_default();
     login.arrive(call, &Arrived::new(&config, Ok(claims), code.clone()))?;

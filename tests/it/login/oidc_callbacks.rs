@@ -2,7 +2,7 @@
 
 use serde_json::{Value, json};
 use strongroom::mount::{MountEntry, ROOT_NAMESPACE, Table};
-use strongroom::request::{Body, Operation, Reply};
+use strongroom::request::{Body, Operation, Reply, Request};
 use strongroom::txn::Txn;
 
 use super::oidc::{GONE, REDIRECT, Scene};
@@ -365,4 +365,27 @@ fn what_is_known_of_who_came_back_and_whose_client_never_asks_is_swept_away() {
     arrive();
     let second = kept();
     assert!(second.len() == 1 && second != first, "{first:?} {second:?}");
+}
+
+#[test]
+fn a_browser_that_posts_to_the_server_ends_no_login_of_a_command_line() {
+    let scene = Scene::new(&json!({}));
+    scene.configure(&json!({"oidc_response_types": "id_token", "oidc_response_mode": "form_post"}));
+    let url = scene.url(&json!({"redirect_uri": REDIRECT, "client_nonce": "mine"}));
+    let query = |name| url.split(['?', '&']).find_map(|pair| pair.strip_prefix(name)).unwrap();
+    scene.claim("nonce", json!(query("nonce=")));
+    let params = json!({"state": query("state="), "id_token": scene.id_token()});
+    for (header, outcome) in [("origin", "400 "), ("user-agent", "oidc-bob ")] {
+        let request = Request {
+            id: header.into(),
+            operation: Operation::Update,
+            path: "auth/oidc/oidc/callback".into(),
+            params: params.as_object().cloned().unwrap(),
+            headers: [(header.into(), vec!["null".into()])].into(),
+            ..Request::default()
+        };
+        scene.server.block_on(scene.server.pipeline.handle(&request)).unwrap();
+        let told = scene.outcome(&json!({"state": query("state="), "client_nonce": "mine"}));
+        assert!(told.starts_with(outcome), "{header}: {told}");
+    }
 }
