@@ -43,14 +43,13 @@ def nginx(folder, text, logs="off"):
     return ["-e", "stderr", "-p", str(folder), "-c", path]
 
 
-def plain_nginx(folder, ports, port, *more):
+def plain_nginx(folder, ports, port):
     """What starts nginx in front of nodes at these ports, without TLS."""
     text = replaced(
         (DEPLOY / "nginx/strongroom.conf").read_text(),
         (r"listen 8200 ssl http2", f"listen 127.0.0.1:{port}"),
         (r" *(ssl|proxy_ssl)_\w+ .*;\n", ""),
         (r"https://strongroom", "http://strongroom"),
-        *more,
     )
     for number, node in enumerate(ports, 1):
         text = replaced(text, (rf"strongroom-{number}\.example\.com:8200", f"127.0.0.1:{node}"))

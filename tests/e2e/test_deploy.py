@@ -99,15 +99,13 @@ class Files(Case):
         self.assertNotIn("[warn]", said)
 
     def test_nginx_sends_a_request_again_under_the_same_id(self):
-        """To nodes that take a request, and go away without an answer."""
+        """To nodes that take a request, and go away without an answer. They get the next all the same."""
         nodes = [Silent(), Silent(), Silent()]
         for node in nodes:
             self.addCleanup(node.close)
         port = free_port()
         folder = tempfile.mkdtemp(dir=self.folder)
-        # Else a node that failed is left alone for a while.
-        never = (r"max_fails=1 fail_timeout=5s", "max_fails=0")
-        arguments = deployed.plain_nginx(folder, [node.port for node in nodes], port, never)
+        arguments = deployed.plain_nginx(folder, [node.port for node in nodes], port)
         proxy = Process(arguments, folder, "nginx", clean_env(folder))
         self.addCleanup(proxy.kill)
         front = Server(f"http://127.0.0.1:{port}", "token")
