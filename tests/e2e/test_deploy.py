@@ -168,6 +168,18 @@ class Files(Case):
         self.assertEqual(len(seen), 2, "an id is one request's")
         self.acts_once(front, nodes)
 
+    def test_haproxy_s_health_checks_have_the_header_that_nodes_behind_it_demand(self):
+        node = Silent()
+        self.addCleanup(node.close)
+        file = pathlib.Path(tempfile.mkdtemp(dir=self.folder)) / "haproxy.cfg"
+        file.write_text(deployed.haproxy([node] * 3, free_port(), free_port()))
+        proxy = Process([harness.needs("haproxy"), "-f", str(file), "-db"], file.parent, "haproxy", clean_env(file.parent))
+        self.addCleanup(proxy.kill)
+        paths = {"/v1/sys/health", "/v1/sys/health?standbyok=true"}
+        wait_for("checks of both backends", lambda: {head.split()[1] for head in node.heads} == paths)
+        for head in list(node.heads):
+            self.assertIn("x-forwarded-for: ", head.lower())
+
     def acts_once(self, front, nodes):
         """Sent again, one would seal another node too, the others replace what was written since."""
         snapshots = [f"sys/storage/raft/snapshot{which}" for which in ("", "-force", "-load")]
