@@ -162,6 +162,7 @@ impl Turn {
             node: self.control.replicated()?.raft().id(),
             bytes: 0,
             is_whole: false,
+            has_failed: false,
         };
         let making = Making { begun, key: format!("{number:020}"), kept };
         if self.begin(&making).await? { self.make(&place, making).await } else { Ok(()) }
@@ -220,19 +221,8 @@ impl Turn {
                 Err(Failed { reason, left: Some((&making, is_gone)) })
             }
         };
-        match self.end(attempt, outcome).await {
-            Ok(is_kept) => {
-                if is_kept {
-                    self.rotate(place).await?;
-                }
-                Ok(())
-            }
-            Err(error) => {
-                // Nobody will ever know that it is whole.
-                drop(place.delete(&name).await);
-                Err(error)
-            }
-        }
+        // What was saved stays where this fails: the entry may have been committed all the same.
+        if self.end(attempt, outcome).await? { self.rotate(place).await } else { Ok(()) }
     }
 
     /// Its size, once it is there and was read back; otherwise the reason, for the status.
@@ -296,6 +286,9 @@ impl Turn {
                         && (*is_gone || status.failures > LEFT_MAX)
                     {
                         schedules.forget_kept(&self.name, &making.key)?;
+                    } else if let Some((making, _)) = left {
+                        let kept = Kept { has_failed: true, ..making.kept.clone() };
+                        schedules.put_kept(&self.name, &making.key, &kept)?;
                     }
                 }
             }
@@ -359,6 +352,12 @@ impl Turn {
                 }
                 continue;
             }
+            // Each snapshot holds such a record of itself: this may be the one that was restored.
+            if !kept.is_whole && !kept.has_failed {
+                tracing::warn!(schedule = self.name, file = kept.name, "{LEFT_ALONE}");
+                sorted.gone.push(key);
+                continue;
+            }
             if kept.is_whole && left > 0 {
                 left -= 1;
                 sorted.bytes = sorted.bytes.saturating_add(kept.bytes);
@@ -393,6 +392,8 @@ fn next(schedule: &Schedule, begun: Timestamp, failures: u32, now: Timestamp) ->
 }
 
 const PANICKED: &str = "the program has failed while it saved a snapshot: its log says more";
+
+const LEFT_ALONE: &str = "a snapshot's end is not known: if it is there, it is never deleted";
 
 const AMONG_DATA: &str = "`path_prefix` lies in the node's data folder: choose another";
 

@@ -92,6 +92,9 @@ pub struct Kept {
     pub bytes: u64,
     /// Otherwise it was begun, and maybe never finished.
     pub is_whole: bool,
+    /// Whatever has its name is known to be of no use.
+    #[serde(default)]
+    pub has_failed: bool,
 }
 
 /// Of schedules, over the `core/` scope of the root namespace.

@@ -109,13 +109,14 @@ async fn the_next_leader_goes_on_and_clears_up_what_was_begun() {
     });
     a.write(&format!("{CONFIG}/a"), &root, config).await.unwrap();
     let first = saved(&a, &root, "a", "").await;
-    // As a node leaves it that is killed.
+    // As a node leaves it that can neither save nor delete.
     let half = folder.path().join("s-5.snap.unfinished");
     std::fs::write(&half, "half").unwrap();
     std::fs::write(folder.path().join("s-5.snap"), "not read back").unwrap();
     let (url, node) =
         (format!("file://{}/s-5.snap", folder.path().display()), a.raft().raft().id());
-    let kept = Kept { name: "s-5.snap".into(), url, node, bytes: 0, is_whole: false };
+    let kept =
+        Kept { name: "s-5.snap".into(), url, node, bytes: 0, is_whole: false, has_failed: true };
     a.running
         .node
         .pipeline
@@ -128,7 +129,8 @@ async fn the_next_leader_goes_on_and_clears_up_what_was_begun() {
     until("what was begun is gone, and two are kept", async || {
         let files = files(folder.path());
         let whole = files.iter().filter(|name| name.ends_with(".snap")).count();
-        !half.exists() && !files.contains(&"s-5.snap".to_owned()) && whole == 2
+        // One more stays where the first leader was stopped before it wrote down its end.
+        !half.exists() && !files.contains(&"s-5.snap".to_owned()) && (2..=3).contains(&whole)
     })
     .await;
 }

@@ -1,0 +1,115 @@
+"""What a schedule of snapshots deletes and tells, with a bucket that misbehaves."""
+
+import contextlib
+import http.server
+import pathlib
+import re
+import tempfile
+import threading
+
+from cluster import Cluster
+from harness import Case, wait_for
+
+AUTO = "sys/storage/raft/snapshot-auto"
+
+
+class Bucket(http.server.BaseHTTPRequestHandler):
+    """Its server's `hooks` are asked first, by method."""
+
+    def answer(self):
+        sent = self.rfile.read(int(self.headers.get("Content-Length", 0)))
+        hook = self.server.hooks.get(self.command)
+        status, body = (hook and hook(self)) or self.act(self.server.objects, sent)
+        with contextlib.suppress(OSError):
+            self.send_response(status)
+            self.send_header("ETag", '"x"')
+            self.send_header("Content-Length", 1 if body is None else len(body))
+            self.end_headers()
+            if body is None:
+                # Until the client gives up.
+                self.rfile.read()
+            elif self.command != "HEAD":
+                self.wfile.write(body)
+                self.server.longest = max(self.server.longest, len(body))
+
+    do_GET = do_HEAD = do_PUT = do_POST = do_DELETE = answer
+
+    def act(self, objects, sent):
+        if self.command == "PUT":
+            objects[self.path] = sent
+            return 200, b""
+        if self.command == "DELETE":
+            objects.pop(self.path, None)
+            return 204, b""
+        if self.command == "POST":
+            key = re.search(b"<Key>(.*)</Key>", sent)
+            objects.pop(f"/b/{key[1].decode()}", None)
+            return 200, b"<DeleteResult><Deleted>%s</Deleted></DeleteResult>" % key[0]
+        return (200, objects[self.path]) if self.path in objects else (404, b"")
+
+    def log_message(self, *_):
+        pass
+
+
+class Retention(Case):
+    def setUp(self):
+        self.bucket = http.server.ThreadingHTTPServer(("127.0.0.1", 0), Bucket)
+        self.objects, self.hooks = self.bucket.objects, self.bucket.hooks = {}, {}
+        self.bucket.longest = 0
+        threading.Thread(target=self.bucket.serve_forever, args=(0.05,), daemon=True).start()
+        self.addCleanup(self.bucket.server_close)
+        self.addCleanup(self.bucket.shutdown)
+        cluster = Cluster(tempfile.mkdtemp(dir=self.folder), 1)
+        self.addCleanup(cluster.stop)
+        self.node = cluster.start().active()
+        self.schedule = {
+            "interval": 3600, "retain": 30, "storage_type": "aws-s3", "aws_s3_bucket": "b", "aws_s3_region": "r",
+            "aws_s3_endpoint": f"http://127.0.0.1:{self.bucket.server_port}", "aws_s3_force_path_style": True,
+            "aws_access_key_id": "a", "aws_secret_access_key": "s",
+        }  # fmt: skip
+
+    def status(self):
+        return (self.node.read(f"{AUTO}/status/s").json() or {}).get("data") or {}
+
+    def change(self, **changes):
+        self.schedule.update(changes, interval=self.schedule["interval"] + 1)
+        self.expect(self.node.write(f"{AUTO}/config/s", self.schedule), 204)
+
+    def rotations(self):
+        metrics = self.node.read("sys/metrics?format=prometheus").body
+        return re.findall(rb"autosnapshots_rotate_duration_count.*", metrics)
+
+    def turn(self, **changes):
+        """The error of one more snapshot, once it has deleted what it would."""
+        before = self.rotations()
+        self.change(**changes)
+        wait_for("a snapshot to end", lambda: self.rotations() not in (before, []), 60)
+        return self.status()["last_snapshot_error"]
+
+    def restore(self, snapshot):
+        before = self.rotations()
+        self.expect(self.node.send("POST", "sys/storage/raft/snapshot", raw=snapshot), 204)
+        wait_for("a snapshot to end", lambda: self.rotations() not in (before, []))
+
+    def test_a_snapshot_that_was_restored_stays_in_its_folder(self):
+        folder = pathlib.Path(tempfile.mkdtemp(dir=self.folder))
+        self.schedule = {"interval": 3600, "retain": 30, "storage_type": "local", "local_max_space": 0}
+        self.turn(path_prefix=str(folder))
+        [file] = folder.iterdir()
+        self.restore(file.read_bytes())
+        self.assertTrue(file.exists())
+
+    def test_a_snapshot_that_was_restored_stays_in_a_bucket_that_takes_no_other(self):
+        self.turn()
+        [(name, snapshot)] = self.objects.items()
+        self.hooks["PUT"] = lambda _: (403, b"full")
+        self.restore(snapshot)
+        self.assertEqual(list(self.objects), [name])
+
+    def test_what_is_known_to_have_failed_goes_with_a_later_snapshot(self):
+        self.hooks.update(dict.fromkeys(("GET", "POST", "DELETE"), lambda _: (403, b"")))
+        self.turn()
+        [name] = self.objects
+        self.hooks.clear()
+        self.turn()
+        wait_for("it to go", lambda: name not in self.objects)
