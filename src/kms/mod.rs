@@ -167,9 +167,23 @@ impl Seals {
                 && seal.kms.kind() == key.kind
                 && seal.kms.current_key_id().is_none_or(|id| id == key.key_id)
         };
-        let enabled = self.enabled().count();
-        enabled != wrapped.len()
+        !wrapped.iter().all(|key| self.enabled().any(|seal| of(seal, key)))
             || !self.enabled().all(|seal| wrapped.iter().any(|key| of(seal, key)))
+    }
+
+    /// The names of the enabled seals of PKCS #11 that open nothing of theirs. Labels do not tell:
+    /// another token may have another key under the same one. Nor do errors tell that from an outage.
+    pub async fn locked_out(&self, wrapped: &[WrappedSealKey]) -> Vec<&str> {
+        let mut names = Vec::new();
+        'seals: for seal in self.enabled().filter(|seal| seal.kms.kind() == SealKind::Pkcs11) {
+            for key in wrapped.iter().filter(|key| key.name == seal.name) {
+                if in_time(seal.kms.unwrap(&key.key_id, &key.wrapped)).await.is_ok() {
+                    continue 'seals;
+                }
+            }
+            names.push(seal.name.as_str());
+        }
+        names
     }
 
     /// Whether each seal answers: wraps a key that is thrown away, and unwraps it.

@@ -40,11 +40,15 @@ pub async fn tend_keys(control: Arc<Control>, pipeline: Arc<Pipeline>) {
 /// Moves to the seals of the configuration, until dropped. In a task of its own: a key service that
 /// does not answer holds up nothing else.
 pub async fn settle_seals(control: Arc<Control>, pipeline: Arc<Pipeline>) {
+    let mut tried = Vec::new();
+    let settle = async |tried: &mut Vec<_>| {
+        control.settle_seal(&pipeline).await?;
+        control.settle_tokens(&pipeline, tried).await
+    };
     loop {
-        if control.consensus.role() == Role::Active
-            && !control.barrier.is_sealed()
-            && let Err(error) = control.settle_seal(&pipeline).await
-        {
+        if control.consensus.role() != Role::Active || control.barrier.is_sealed() {
+            tried.clear();
+        } else if let Err(error) = settle(&mut tried).await {
             tracing::warn!(%error, "the seal stays as it is for now");
             tokio::time::sleep(SETTLE_PAUSE).await;
         }

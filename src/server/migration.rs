@@ -37,6 +37,8 @@ struct To<'a> {
     check: Option<[u8; 32]>,
     /// The shares that have authorised a migration; none where the same key is only wrapped anew.
     migration: Option<ShareSet>,
+    /// What must be stored still: a seal key of before a rotation must not come back.
+    follows: Option<&'a [seal::WrappedSealKey]>,
 }
 
 impl Control {
@@ -64,7 +66,14 @@ impl Control {
             let (key, seals) = self.wrapped().await?;
             let kind = self.seals.kind().unwrap_or(now.kind());
             let configuration = now.rewrapped(kind);
-            let to = To { configuration, seal_key: &key, seals, check: None, migration: None };
+            let to = To {
+                configuration,
+                seal_key: &key,
+                seals,
+                check: None,
+                migration: None,
+                follows: None,
+            };
             self.write_seal(pipeline, &now, to).await?;
             tracing::info!("the root key is wrapped by the seals of the configuration");
             return Ok(());
@@ -79,6 +88,67 @@ impl Control {
             self.await_migration(migration);
         }
         outcome
+    }
+
+    /// On the active node: sees to it that its tokens of PKCS #11 open what is stored. `tried` is
+    /// what they are known to open, so that they are asked once.
+    ///
+    /// # Errors
+    /// As [`Self::settle_seal`].
+    pub(super) async fn settle_tokens(
+        &self,
+        pipeline: &Pipeline,
+        tried: &mut Vec<seal::WrappedSealKey>,
+    ) -> Result<(), Error> {
+        let (Some(now), Some(record)) = (self.seal_configuration()?, self.keyring_record()?) else {
+            return Ok(());
+        };
+        let stored = record.seals();
+        if self.way(&now) != Way::Seals || tried == stored || self.seals.differ_from(stored) {
+            return Ok(());
+        }
+        if self.seals.locked_out(stored).await.is_empty() {
+            *tried = stored.to_vec();
+            return Ok(());
+        }
+        // What fails again after all seals were seen to work is no outage.
+        let fresh = self.wrapped().await?;
+        let names = self.seals.locked_out(stored).await;
+        if names.is_empty() {
+            return Ok(());
+        }
+        let (key, seals) = match self.seals.unwrap(stored).await {
+            // Beside what is there: other nodes may have the old token alone.
+            Ok(key) => {
+                let root_key = record.open_root_key(&key).map_err(Error::internal)?;
+                record.open_with(&root_key).map_err(Error::internal)?;
+                let seals = self.seals.wrap(&key).await;
+                let mut seals = seals.map_err(|failure| Error::Unavailable(failure.to_string()))?;
+                seals.retain(|seal| names.contains(&seal.name.as_str()));
+                seals.extend_from_slice(stored);
+                (key, seals)
+            }
+            // It was not seen to work, and may be the old token that is away for a moment.
+            Err(_) if self.seals.all().iter().any(|seal| seal.disabled) => {
+                let text = "no seal opens what is stored: unless a disabled one is only away, \
+                            write to sys/rotate/root before this node is restarted";
+                return Err(Error::Unavailable(text.into()));
+            }
+            // As after a restore: left alone, it would lock the cluster out at its next start.
+            Err(_) => fresh,
+        };
+        let configuration = now.rewrapped(now.kind());
+        let to = To {
+            configuration,
+            seal_key: &key,
+            seals,
+            check: None,
+            migration: None,
+            follows: Some(stored),
+        };
+        self.write_seal(pipeline, &now, to).await?;
+        tracing::info!("the root key is wrapped by the seals of the configuration");
+        Ok(())
     }
 
     async fn migrate(
@@ -106,13 +176,26 @@ impl Control {
                 let kind = self.seals.kind().unwrap_or(now.kind());
                 let configuration = now.migrated(kind, Division::WHOLE, Some(*division));
                 let check = Some(key_check(key));
-                let to = To { configuration, seal_key: &seal_key, seals, check, migration };
+                let to = To {
+                    configuration,
+                    seal_key: &seal_key,
+                    seals,
+                    check,
+                    migration,
+                    follows: None,
+                };
                 self.write_seal(pipeline, now, to).await?;
             }
             Way::ToShares => {
                 let configuration = now.migrated(SealKind::Shamir, *division, None);
-                let to =
-                    To { configuration, seal_key: key, seals: Vec::new(), check: None, migration };
+                let to = To {
+                    configuration,
+                    seal_key: key,
+                    seals: Vec::new(),
+                    check: None,
+                    migration,
+                    follows: None,
+                };
                 self.write_seal(pipeline, now, to).await?;
             }
             // Another node has made the move.
@@ -141,6 +224,9 @@ impl Control {
             }
             let stored = txn.system(SystemKey::Keyring)?.ok_or(Error::Uninitialized)?;
             let record = KeyringRecord::decode(&stored).map_err(Error::internal)?;
+            if to.follows.is_some_and(|seals| seals != record.seals()) {
+                return Err(Error::Unavailable("the seal's key has changed meanwhile".into()));
+            }
             let keyring = record.follow(&*self.barrier.keyring()?).map_err(|error| {
                 Error::Unavailable(format!("this node follows the keyring first: {error}"))
             })?;

@@ -89,10 +89,10 @@ class Pkcs11(Seals):
         )
         self.assertEqual(done.returncode, 0, done.stdout + done.stderr)
 
-    def key(self, label, kind="AES:32", identity="01"):
+    def key(self, label, kind="AES:32", identity="01", token="strong"):
         make = "--keygen" if kind.startswith("AES") else "--keypairgen"
         self.run_tool(
-            self.tool, "--module", self.library, "--token-label", "strong", "--login", "--pin", PIN,
+            self.tool, "--module", self.library, "--token-label", token, "--login", "--pin", PIN,
             make, "--key-type", kind, "--label", label, "--id", identity,
         )  # fmt: skip
 
@@ -119,6 +119,36 @@ class Pkcs11(Seals):
             lambda: any("wrapped by the seals" in node.process.output() for node in three.nodes),
         )
         self.reads(*three.nodes)
+
+    def moved_to_another_token(self):
+        """A cluster, the new token's block, and a snapshot of before."""
+        self.run_tool(needs("softhsm2-util"), "--init-token", "--free", "--label", "new", "--so-pin", PIN, "--pin", PIN)
+        self.key("k")
+        self.key("k", token="new")
+        one = self.initialise(self.cluster(self.seal(), self.env))
+        snapshot = self.expect(one.active().read("sys/storage/raft/snapshot"), 200).body
+        new = self.seal().replace('"strong"', '"new"')
+        old = self.seal(more='  name = "old"\n  disabled = "true"\n  priority = 2\n')
+        self.reconfigured(one, old + new).process.wait_for_output("wrapped by the seals")
+        return one, new, snapshot
+
+    def test_another_token_with_the_same_key_label_opens_beside_the_old_until_a_rotation(self):
+        one, new, _ = self.moved_to_another_token()
+        [node] = one.nodes
+        for block in (new, self.seal(), new):
+            self.reconfigured(one, block).ready()
+            self.reads(node)
+        self.assertLess(node.write("sys/rotate/root").status, 300)
+        self.open_again(one)
+        self.reconfigured(one, self.seal()).process.wait_for_output("still sealed")
+
+    def test_a_snapshot_of_the_old_tokens_time_locks_nobody_out(self):
+        one, new, snapshot = self.moved_to_another_token()
+        node = self.reconfigured(one, new)
+        node.ready()
+        self.expect(node.send("POST", "sys/storage/raft/snapshot", raw=snapshot), 204)
+        wait_for("a second wrapping", lambda: node.process.output().count("wrapped by the seals") == 2)
+        self.open_again(one)
 
     def test_an_rsa_key_of_a_module_opens_a_node(self):
         self.key("k", "rsa:2048", "0a")
