@@ -1,6 +1,7 @@
 """Seals that open by themselves, against what they are made for: a module of PKCS #11, and AWS."""
 
 import glob
+import http.server
 import json
 import pathlib
 import socket
@@ -289,3 +290,31 @@ class AwsKms(Seals):
         refused = node.write("sys/init", {"recovery_shares": 1, "recovery_threshold": 1}, token="")
         self.assertIn("NotFoundException", refused.json()["errors"][0])
         self.assertFalse(node.seal_status()["initialized"])
+
+
+class Alias(Seals):
+    def test_an_alias_that_is_given_to_another_key_is_followed(self):
+        keys = ["arn:old"]
+
+        class Kms(http.server.BaseHTTPRequestHandler):
+            """Only the newest key works."""
+
+            def do_POST(self):
+                asked = json.loads(self.rfile.read(int(self.headers["Content-Length"])))
+                text = asked.get("Plaintext") or asked["CiphertextBlob"]
+                self.send_response(200 if asked["KeyId"] in ("alias/a", keys[-1]) else 400)
+                self.end_headers()
+                self.wfile.write(json.dumps({"KeyId": keys[-1], "Plaintext": text, "CiphertextBlob": text}).encode())
+
+            def log_message(self, *_):
+                pass
+
+        kms = http.server.ThreadingHTTPServer(("127.0.0.1", 0), Kms)
+        threading.Thread(target=kms.serve_forever, args=(0.05,), daemon=True).start()
+        self.addCleanup(kms.server_close)
+        self.addCleanup(kms.shutdown)
+        seal = f'seal "awskms" {{\n  kms_key_id = "alias/a"\n  endpoint = "http://127.0.0.1:{kms.server_port}"\n}}\n'
+        one = self.initialise(self.cluster(seal, {"AWS_ACCESS_KEY_ID": "a", "AWS_SECRET_ACCESS_KEY": "s"}))
+        keys.append("arn:new")
+        self.assertLess(one.active().write("sys/rotate/root").status, 300)
+        self.open_again(one)

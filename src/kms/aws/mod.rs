@@ -5,7 +5,7 @@
 mod credentials;
 mod sources;
 
-use std::sync::OnceLock;
+use std::sync::{Mutex, PoisonError};
 use std::time::{Duration, UNIX_EPOCH};
 
 use aws_sigv4::http_request::{SignableBody, SignableRequest, SigningSettings, sign};
@@ -47,8 +47,8 @@ pub struct AwsKmsSeal {
     region: String,
     key: String,
     endpoint: String,
-    /// The ARN that the key had when it wrapped first.
-    arn: OnceLock<String>,
+    /// The ARN that the key had when it wrapped last: an alias may be given to another.
+    arn: Mutex<Option<String>>,
 }
 
 impl AwsKmsSeal {
@@ -72,7 +72,7 @@ impl AwsKmsSeal {
         let plain = Plain::new(&Tls::default(), ANSWER_TIME, REPLY_BYTES_MAX);
         let plain = plain.map_err(|error| error.to_string())?;
         let sources = Sources::new(access_key, profile, &region, env)?;
-        Ok(Self { plain, sources, region, key, endpoint, arn: OnceLock::new() })
+        Ok(Self { plain, sources, region, key, endpoint, arn: Mutex::default() })
     }
 
     /// Asks at most [`ATTEMPTS_MAX`] times: where the service is overloaded, or the credentials
@@ -176,7 +176,8 @@ impl Kms for AwsKmsSeal {
             let (Some(wrapped), Some(arn)) = (wrapped, text("KeyId")) else {
                 return Err(KmsError::Refused("its answer holds no ciphertext".into()));
             };
-            Ok((self.arn.get_or_init(|| arn.to_owned()).clone(), wrapped))
+            *self.arn.lock().unwrap_or_else(PoisonError::into_inner) = Some(arn.to_owned());
+            Ok((arn.to_owned(), wrapped))
         })
     }
 
@@ -194,7 +195,7 @@ impl Kms for AwsKmsSeal {
     }
 
     fn current_key_id(&self) -> Option<String> {
-        self.arn.get().cloned()
+        self.arn.lock().unwrap_or_else(PoisonError::into_inner).clone()
     }
 }
 
