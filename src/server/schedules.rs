@@ -221,8 +221,9 @@ impl Turn {
                 Err(Failed { reason, left: Some((&making, is_gone)) })
             }
         };
+        let is_saved = outcome.is_ok();
         // What was saved stays where this fails: the entry may have been committed all the same.
-        if self.end(attempt, outcome).await? { self.rotate(place).await } else { Ok(()) }
+        if self.end(attempt, outcome).await? { self.rotate(place, is_saved).await } else { Ok(()) }
     }
 
     /// Its size, once it is there and was read back; otherwise the reason, for the status.
@@ -303,11 +304,11 @@ impl Turn {
     }
 
     /// Deletes what is more than the schedule keeps, and what was never finished.
-    async fn rotate(&self, place: &Place) -> Result<(), Error> {
+    async fn rotate(&self, place: &Place, is_saved: bool) -> Result<(), Error> {
         let started = Instant::now();
         let kept =
             self.pipeline.internal(|txn| Schedules(&mut txn.scope(CORE)).kept(&self.name)).await?;
-        let sorted = self.sort_out(place, kept).await?;
+        let sorted = self.sort_out(place, kept, is_saved).await?;
         let ended = |txn: &mut Txn| {
             let mut core = txn.scope(CORE);
             let mut schedules = Schedules(&mut core);
@@ -319,7 +320,7 @@ impl Turn {
             }
             let mut status = schedules.status(&self.name)?;
             status.total_bytes = sorted.bytes;
-            if let Some(reason) = &sorted.failed {
+            if is_saved && let Some(reason) = &sorted.failed {
                 status.error = format!("saved, but older ones are not deleted: {reason}");
             }
             schedules.put_status(&self.name, &status)
@@ -330,12 +331,18 @@ impl Turn {
         Ok(())
     }
 
-    async fn sort_out(&self, place: &Place, kept: Vec<(String, Kept)>) -> Result<Sorted, Error> {
+    async fn sort_out(
+        &self,
+        place: &Place,
+        kept: Vec<(String, Kept)>,
+        is_saved: bool,
+    ) -> Result<Sorted, Error> {
         let node = self.control.replicated()?.raft();
         let members: BTreeSet<u64> =
             node.configuration().into_iter().map(|member| member.id).collect();
         let mut sorted = Sorted::default();
         let mut left = self.schedule.retain;
+        let mut is_in_doubt = false;
         for (key, kept) in kept.into_iter().rev() {
             // Kept elsewhere, before the schedule was changed: it stays there.
             if kept.url != place.url(&kept.name) {
@@ -359,7 +366,16 @@ impl Turn {
                 continue;
             }
             if kept.is_whole && left > 0 {
-                left -= 1;
+                // Without a new one, only those that are seen to be there take the place of older ones.
+                if is_saved {
+                    left -= 1;
+                } else if !is_in_doubt {
+                    match place.has(&kept.name).await {
+                        Ok(true) => left -= 1,
+                        Ok(false) => continue,
+                        Err(_) => is_in_doubt = true,
+                    }
+                }
                 sorted.bytes = sorted.bytes.saturating_add(kept.bytes);
                 continue;
             }

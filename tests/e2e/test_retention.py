@@ -113,3 +113,32 @@ class Retention(Case):
         self.hooks.clear()
         self.turn()
         wait_for("it to go", lambda: name not in self.objects)
+
+    def test_the_last_snapshot_does_not_go_for_one_that_is_not_there(self):
+        self.turn()
+        [name] = self.objects
+        self.turn()
+        del self.objects[max(self.objects)]
+        self.hooks["PUT"] = lambda _: (403, b"full")
+        # Whoever may not list is not told what is missing.
+        for hook in (None, lambda _: (403, b"")):
+            self.hooks["HEAD"] = hook
+            self.turn(retain=1)
+            self.turn()
+            self.assertEqual(list(self.objects), [name])
+
+    def test_a_full_bucket_gets_room_where_fewer_are_kept(self):
+        self.turn()
+        self.turn()
+        newest = max(self.objects)
+        self.hooks["PUT"] = lambda _: (403, b"full")
+        self.turn(retain=1)
+        wait_for("the older to go", lambda: list(self.objects) == [newest])
+
+    def test_a_snapshot_that_failed_is_not_told_as_saved(self):
+        told = []
+        self.hooks.update(dict.fromkeys(("POST", "DELETE"), lambda _: (403, b"")))
+        self.hooks["PUT"] = lambda _: told.append(self.status()["last_snapshot_error"]) or (403, b"full")
+        self.turn()
+        self.turn()
+        self.assertIn("full", told[1])
