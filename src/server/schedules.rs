@@ -308,6 +308,9 @@ impl Turn {
         let started = Instant::now();
         let kept =
             self.pipeline.internal(|txn| Schedules(&mut txn.scope(CORE)).kept(&self.name)).await?;
+        if self.is_changed().await? {
+            return Ok(());
+        }
         let sorted = self.sort_out(place, kept, is_saved).await?;
         let ended = |txn: &mut Txn| {
             let mut core = txn.scope(CORE);
@@ -329,6 +332,12 @@ impl Turn {
         histogram!("autosnapshots.rotate.duration", LABEL => self.name.clone())
             .record(milliseconds(started.elapsed()));
         Ok(())
+    }
+
+    /// A change has its own snapshot at once, and that one deletes by what holds then.
+    async fn is_changed(&self) -> Result<bool, Error> {
+        let now = self.pipeline.internal(|txn| Schedules(&mut txn.scope(CORE)).get(&self.name));
+        Ok(now.await?.as_ref() != Some(&self.schedule))
     }
 
     async fn sort_out(
@@ -378,6 +387,9 @@ impl Turn {
                 }
                 sorted.bytes = sorted.bytes.saturating_add(kept.bytes);
                 continue;
+            }
+            if self.is_changed().await? {
+                break;
             }
             match place.delete(&kept.name).await {
                 Ok(()) => sorted.gone.push(key),

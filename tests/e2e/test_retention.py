@@ -142,3 +142,11 @@ class Retention(Case):
         self.turn()
         self.turn()
         self.assertIn("full", told[1])
+
+    def test_a_retain_that_was_corrected_meanwhile_deletes_nothing(self):
+        self.turn()
+        [name] = self.objects
+        self.hooks["PUT"] = lambda _: self.hooks.clear() or self.change(retain=30)
+        self.turn(retain=1)
+        self.turn()
+        self.assertIn(name, self.objects)
