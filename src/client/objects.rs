@@ -4,7 +4,10 @@ use std::pin::Pin;
 use std::sync::Arc;
 use std::time::Duration;
 
-use http_body_util::BodyExt as _;
+use bytes::Bytes;
+use http_body_util::{BodyExt as _, Limited};
+use hyper::Method;
+use hyper::body::Incoming;
 use hyper_util::client::legacy;
 use hyper_util::rt::{TokioExecutor, TokioTimer};
 use object_store::ClientOptions;
@@ -35,6 +38,7 @@ impl Objects {
     }
 
     async fn send(self, request: HttpRequest) -> Result<HttpResponse, HttpError> {
+        let is_get = request.method() == Method::GET;
         let reply = tokio::time::timeout(ANSWER_TIME, self.http.request(request)).await;
         let reply = reply.map_err(|error| HttpError::new(HttpErrorKind::Timeout, error))?.map_err(
             |error| {
@@ -46,8 +50,25 @@ impl Objects {
             },
         )?;
         let broken = |error| HttpError::new(HttpErrorKind::Interrupted, error);
-        Ok(reply.map(|body| HttpResponseBody::new(body.map_err(broken))))
+        let (head, body) = reply.into_parts();
+        let body = if !head.status.is_success() {
+            // The status says enough without it.
+            whole(body, REFUSAL_TIME).await.unwrap_or_default().into()
+        } else if is_get {
+            HttpResponseBody::new(body.map_err(broken))
+        } else {
+            whole(body, RESULT_TIME).await?.into()
+        };
+        Ok(HttpResponse::from_parts(head, body))
     }
+}
+
+/// The library would read it without any limit.
+async fn whole(body: Incoming, time: Duration) -> Result<Bytes, HttpError> {
+    let read = tokio::time::timeout(time, Limited::new(body, BODY_BYTES_MAX).collect()).await;
+    let read = read.map_err(|error| HttpError::new(HttpErrorKind::Timeout, error))?;
+    let broken = |error| HttpError::new(HttpErrorKind::Interrupted, std::io::Error::other(error));
+    Ok(read.map_err(broken)?.to_bytes())
 }
 
 impl std::fmt::Debug for Objects {
@@ -77,5 +98,14 @@ impl HttpService for Objects {
 
 /// From the connection to the head of the answer, the body that is sent included.
 const ANSWER_TIME: Duration = Duration::from_secs(120);
+
+/// For the body of an error.
+const REFUSAL_TIME: Duration = Duration::from_secs(5);
+
+/// S3 answers 200 at once, and may then take minutes to join the parts of an upload.
+const RESULT_TIME: Duration = Duration::from_secs(900);
+
+/// Of an answer that is no object.
+const BODY_BYTES_MAX: usize = 1 << 20;
 
 const IDLE_TIME: Duration = Duration::from_secs(30);

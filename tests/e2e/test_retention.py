@@ -150,3 +150,12 @@ class Retention(Case):
         self.turn(retain=1)
         self.turn()
         self.assertIn(name, self.objects)
+
+    def test_an_error_whose_body_never_comes_ends_the_snapshot(self):
+        self.hooks["PUT"] = lambda _: (403, None)
+        self.assertIn("403", self.turn())
+
+    def test_a_huge_error_is_not_read_to_its_end(self):
+        self.hooks["PUT"] = lambda _: (403, b"x" * (64 << 20))
+        self.assertIn("403", self.turn())
+        self.assertLess(self.bucket.longest, 64 << 20)
