@@ -159,3 +159,11 @@ class Retention(Case):
         self.hooks["PUT"] = lambda _: (403, b"x" * (64 << 20))
         self.assertIn("403", self.turn())
         self.assertLess(self.bucket.longest, 64 << 20)
+
+    def test_older_ones_go_whatever_a_bulk_delete_would_answer(self):
+        error = b"<Error><Key>other</Key><Code>AccessDenied</Code><Message>no</Message></Error>"
+        self.hooks["POST"] = lambda _: (200, b"<DeleteResult>%s</DeleteResult>" % error)
+        self.turn(retain=1)
+        [name] = self.objects
+        self.turn()
+        wait_for("the older to go", lambda: name not in self.objects)

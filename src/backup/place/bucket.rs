@@ -36,6 +36,8 @@ impl Bucket {
             .with_bucket_name(&s3.bucket)
             .with_region(&s3.region)
             .with_allow_http(true)
+            // The library panics at some answers to that.
+            .with_disable_bulk_delete(true)
             .with_virtual_hosted_style_request(!s3.force_path_style);
         builder = match s3.access_key_id.is_empty() {
             true => with_environment(builder, env),
