@@ -39,6 +39,7 @@ impl Objects {
 
     async fn send(self, request: HttpRequest) -> Result<HttpResponse, HttpError> {
         let is_get = request.method() == Method::GET;
+        let token = request.headers().get("x-amz-security-token").cloned();
         let reply = tokio::time::timeout(ANSWER_TIME, self.http.request(request)).await;
         let reply = reply.map_err(|error| HttpError::new(HttpErrorKind::Timeout, error))?.map_err(
             |error| {
@@ -53,7 +54,13 @@ impl Objects {
         let (head, body) = reply.into_parts();
         let body = if !head.status.is_success() {
             // The status says enough without it.
-            whole(body, REFUSAL_TIME).await.unwrap_or_default().into()
+            let body = whole(body, REFUSAL_TIME).await.unwrap_or_default();
+            let text = String::from_utf8_lossy(&body);
+            // It is shown and logged, and only here is the token known wherever it came from.
+            match token.as_ref().and_then(|token| token.to_str().ok()) {
+                Some(token) if !token.is_empty() => text.replace(token, "...").into(),
+                _ => text.into_owned().into(),
+            }
         } else if is_get {
             HttpResponseBody::new(body.map_err(broken))
         } else {

@@ -167,3 +167,12 @@ class Retention(Case):
         [name] = self.objects
         self.turn()
         wait_for("the older to go", lambda: name not in self.objects)
+
+    def test_a_session_token_that_an_error_repeats_is_neither_shown_nor_logged(self):
+        token = "canary" * 100
+        xml = f"<Error><Code>Expired</Code><Message>{token}</Message><Bytes>{token.encode().hex()}</Bytes></Error>"
+        for body in (xml, f"Expired: {token}"):
+            self.hooks["PUT"] = lambda _: (400, body.encode())
+            told = self.turn(aws_session_token=token)
+            self.assertIn("Expired", told)
+            self.assertNotRegex(told + self.node.process.output(), f"canary|{b'canary'.hex()}")

@@ -206,8 +206,18 @@ fn refused(error: &object_store::Error) -> PlaceError {
     PlaceError::Bucket(short(&error.to_string()))
 }
 
-/// A service may answer with a page.
+/// A service may answer with a page. Beside code and message, S3 repeats the request's credentials,
+/// in hexadecimal too.
 fn short(text: &str) -> String {
+    let text = match text.split_once("<Error") {
+        Some((before, error)) => {
+            let of = |tag: &str| error.split_once(tag).and_then(|(_, rest)| rest.split('<').next());
+            let [code, message] = ["<Code>", "<Message>"].map(|tag| of(tag).unwrap_or_default());
+            let before = before.split("<?xml").next().unwrap_or_default();
+            format!("{before}{code}: {message}")
+        }
+        None => text.to_owned(),
+    };
     text.chars().take(ERROR_CHARS_MAX).collect()
 }
 
