@@ -128,13 +128,16 @@ impl Control {
                 seals.extend_from_slice(stored);
                 (key, seals)
             }
-            // It was not seen to work, and may be the old token that is away for a moment.
-            Err(_) if self.seals.all().iter().any(|seal| seal.disabled) => {
-                let text = "no seal opens what is stored: unless a disabled one is only away, \
-                            write to sys/rotate/root before this node is restarted";
+            // A disabled one may be away for a moment; and this node may have been overlooked in a move.
+            Err(_)
+                if self.seals.all().iter().any(|seal| seal.disabled)
+                    || !self.is_keyring_restored()? =>
+            {
+                let text = "no seal opens what is stored: before this node is restarted, give it \
+                            the blocks of the others or, if its own are right, write to sys/rotate/root";
                 return Err(Error::Unavailable(text.into()));
             }
-            // As after a restore: left alone, it would lock the cluster out at its next start.
+            // Left alone, it would lock the cluster out at its next start.
             Err(_) => fresh,
         };
         let configuration = now.rewrapped(now.kind());
@@ -149,6 +152,13 @@ impl Control {
         self.write_seal(pipeline, &now, to).await?;
         tracing::info!("the root key is wrapped by the seals of the configuration");
         Ok(())
+    }
+
+    /// Whether it is still as a restore has left it that this process has seen.
+    fn is_keyring_restored(&self) -> Result<bool, Error> {
+        let restored = self.consensus.replicated().map_or(0, |node| node.restores.last());
+        let record = self.consensus.view().system(SystemKey::Keyring).map_err(Error::internal)?;
+        Ok(record.is_some_and(|(revision, _)| revision.0 == restored))
     }
 
     async fn migrate(

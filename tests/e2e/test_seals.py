@@ -121,15 +121,20 @@ class Pkcs11(Seals):
         )
         self.reads(*three.nodes)
 
-    def moved_to_another_token(self):
-        """A cluster, the new token's block, and a snapshot of before."""
+    def two_tokens(self):
+        """The old one's block, disabled, and the new one's."""
         self.run_tool(needs("softhsm2-util"), "--init-token", "--free", "--label", "new", "--so-pin", PIN, "--pin", PIN)
         self.key("k")
         self.key("k", token="new")
-        one = self.initialise(self.cluster(self.seal(), self.env))
-        snapshot = self.expect(one.active().read("sys/storage/raft/snapshot"), 200).body
         new = self.seal().replace('"strong"', '"new"')
         old = self.seal(more='  name = "old"\n  disabled = "true"\n  priority = 2\n')
+        return old, new
+
+    def moved_to_another_token(self):
+        """A cluster, the new token's block, and a snapshot of before."""
+        old, new = self.two_tokens()
+        one = self.initialise(self.cluster(self.seal(), self.env))
+        snapshot = self.expect(one.active().read("sys/storage/raft/snapshot"), 200).body
         self.reconfigured(one, old + new).process.wait_for_output("wrapped by the seals")
         return one, new, snapshot
 
@@ -142,6 +147,30 @@ class Pkcs11(Seals):
         self.assertLess(node.write("sys/rotate/root").status, 300)
         self.open_again(one)
         self.reconfigured(one, self.seal()).process.wait_for_output("still sealed")
+
+    def test_a_node_that_was_overlooked_does_not_bring_the_old_token_back(self):
+        old, new = self.two_tokens()
+        two = self.initialise(self.cluster(self.seal(), self.env, count=2))
+        overlooked, moved = two.nodes
+
+        def lead(node):
+            def leads():
+                active = two.active()
+                if active is not node:
+                    active.write("sys/step-down")
+                return active is node
+
+            wait_for("it to lead", leads, 90)
+
+        two.more_configuration = old + new
+        moved.process.kill()
+        moved.write_configuration([overlooked])
+        moved.start().ready()
+        lead(moved)
+        moved.process.wait_for_output("wrapped by the seals")
+        self.assertLess(moved.write("sys/rotate/root").status, 300)
+        lead(overlooked)
+        overlooked.process.wait_for_output("no seal opens what is stored")
 
     def test_a_snapshot_of_the_old_tokens_time_locks_nobody_out(self):
         one, new, snapshot = self.moved_to_another_token()
