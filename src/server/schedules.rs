@@ -369,12 +369,14 @@ impl Turn {
                 continue;
             }
             // Each snapshot holds such a record of itself: this may be the one that was restored.
-            if !kept.is_whole && !kept.has_failed {
+            // A file gets its name once it was read back, an object before.
+            let is_whole = kept.is_whole || (place.is_local() && !kept.has_failed);
+            if !is_whole && !kept.has_failed {
                 tracing::warn!(schedule = self.name, file = kept.name, "{LEFT_ALONE}");
                 sorted.gone.push(key);
                 continue;
             }
-            if kept.is_whole && left > 0 {
+            if is_whole && left > 0 {
                 // Without a new one, only those that are seen to be there take the place of older ones.
                 if is_saved {
                     left -= 1;

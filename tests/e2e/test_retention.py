@@ -91,13 +91,15 @@ class Retention(Case):
         self.expect(self.node.send("POST", "sys/storage/raft/snapshot", raw=snapshot), 204)
         wait_for("a snapshot to end", lambda: self.rotations() not in (before, []))
 
-    def test_a_snapshot_that_was_restored_stays_in_its_folder(self):
+    def test_a_snapshot_that_was_restored_stays_in_its_folder_until_its_turn(self):
         folder = pathlib.Path(tempfile.mkdtemp(dir=self.folder))
         self.schedule = {"interval": 3600, "retain": 30, "storage_type": "local", "local_max_space": 0}
         self.turn(path_prefix=str(folder))
         [file] = folder.iterdir()
         self.restore(file.read_bytes())
         self.assertTrue(file.exists())
+        self.turn(retain=1)
+        wait_for("it to go", lambda: not file.exists())
 
     def test_a_snapshot_that_was_restored_stays_in_a_bucket_that_takes_no_other(self):
         self.turn()

@@ -129,8 +129,7 @@ async fn the_next_leader_goes_on_and_clears_up_what_was_begun() {
     until("what was begun is gone, and two are kept", async || {
         let files = files(folder.path());
         let whole = files.iter().filter(|name| name.ends_with(".snap")).count();
-        // One more stays where the first leader was stopped before it wrote down its end.
-        !half.exists() && !files.contains(&"s-5.snap".to_owned()) && (2..=3).contains(&whole)
+        !half.exists() && !files.contains(&"s-5.snap".to_owned()) && whole == 2
     })
     .await;
 }
