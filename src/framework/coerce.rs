@@ -7,7 +7,7 @@ use serde_json::{Map, Value};
 
 use super::InPlace;
 use crate::duration::SignedDuration;
-use crate::request::{Error, Params};
+use crate::request::{Error, Params, json};
 
 /// What a handler's input declares, read off its schema once.
 #[derive(Clone, Debug)]
@@ -89,6 +89,7 @@ impl Fields {
         });
         for (name, value) in &mut params {
             let Some(kind) = self.fields.get(name) else { continue };
+            let was_object = value.is_object();
             *value = coerce(*kind, value.take()).ok_or_else(|| {
                 Error::BadRequest(format!(
                     "Field validation failed: error converting input for field {name:?}: \
@@ -96,6 +97,9 @@ impl Fields {
                     kind.expected()
                 ))
             })?;
+            if !was_object && value.is_object() {
+                json::check_names(value)?;
+            }
         }
         ignored.sort_unstable();
         Ok((params, ignored))

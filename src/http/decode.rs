@@ -15,6 +15,7 @@ use super::path;
 use super::settings::JsonLimits;
 use super::status::Refusal;
 use crate::duration::SignedDuration;
+use crate::request::json::check_name;
 use crate::request::{Error, Operation, Params, Request};
 use crate::secret::Secret;
 
@@ -63,6 +64,10 @@ impl Head {
             Operation::Update | Operation::Patch => Params::new(),
             _ => query_params(query),
         };
+        // Listings tell of what was made under its name.
+        if operation == Operation::Update && path.contains('$') {
+            path.split('/').try_for_each(check_name)?;
+        }
         let mut path = path;
         if operation.lists() && !path.is_empty() && !path.ends_with('/') {
             path.push('/');
@@ -224,7 +229,7 @@ fn query_pairs(query: &str) -> Result<Vec<(String, String)>, Refusal> {
     }
     let pairs = path::pairs(query)
         .ok_or_else(|| Refusal::text(400, "the query is not valid percent-encoded UTF-8"))?;
-    pairs.iter().try_for_each(|(name, _)| json::check_name(name))?;
+    pairs.iter().try_for_each(|(name, _)| check_name(name))?;
     Ok(pairs)
 }
 
@@ -272,7 +277,7 @@ fn form_params(body: &[u8], limits: JsonLimits) -> Result<Params, Refusal> {
     form_fields(body, limits)?;
     let mut params = Params::new();
     for (name, value) in path::pairs(text).ok_or_else(invalid)? {
-        json::check_name(&name)?;
+        check_name(&name)?;
         // JSON in a shell's quotes, or behind a byte order mark: audit hashes no names.
         if name.contains(['{', '"']) {
             return Err(Refusal::text(

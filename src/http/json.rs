@@ -4,7 +4,7 @@ use serde::Deserialize as _;
 use serde_json::Value;
 
 use super::settings::JsonLimits;
-use crate::request::json::NUMBER_MEMBER;
+use crate::request::json::{NUMBER_MEMBER, check_name};
 use crate::request::{Error, Params};
 
 /// Numbers keep their text: nothing is rounded.
@@ -61,14 +61,6 @@ pub(super) fn weigh(body: &[u8], limits: JsonLimits) -> Result<usize, Error> {
         }
     }
     Ok(members * MEMBER_BYTES + strings * STRING_BYTES)
-}
-
-/// Refuses the one name that could be stored and then not be read.
-pub(super) fn check_name(name: &str) -> Result<(), Error> {
-    if name == NUMBER_MEMBER {
-        return Err(Error::BadRequest(format!("the name {name:?} is reserved: choose another")));
-    }
-    Ok(())
 }
 
 /// Checks the string with which `from` begins and that `after` follows, where it is a name.

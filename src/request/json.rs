@@ -5,11 +5,34 @@
 
 use serde_json::Value;
 
-use super::Params;
+use super::{Error, Params};
 
 /// The member as which `serde_json` hands out a number, so that all its digits are kept. An object that
 /// begins with one of this name is read as a number, or not at all.
 pub const NUMBER_MEMBER: &str = "$serde_json::private::Number";
+
+/// Refuses the one name that could be stored and then not be read.
+///
+/// # Errors
+/// [`Error::BadRequest`] for [`NUMBER_MEMBER`].
+pub fn check_name(name: &str) -> Result<(), Error> {
+    if name == NUMBER_MEMBER {
+        return Err(Error::BadRequest(format!("the name {name:?} is reserved: choose another")));
+    }
+    Ok(())
+}
+
+/// # Errors
+/// As [`check_name`], for members at any depth.
+pub fn check_names(value: &Value) -> Result<(), Error> {
+    match value {
+        Value::Object(members) => members
+            .iter()
+            .try_for_each(|(name, value)| check_name(name).and_then(|()| check_names(value))),
+        Value::Array(values) => values.iter().try_for_each(check_names),
+        _ => Ok(()),
+    }
+}
 
 pub fn of_value(value: &Value) -> Vec<u8> {
     let mut json = Vec::with_capacity(room_for_value(value));

@@ -13,6 +13,7 @@ use crate::auth::jose::Leeways;
 use crate::auth::role_name;
 use crate::auth::token_parameters::{TokenParameters, TokenParametersInput};
 use crate::framework::{NoParams, Seconds};
+use crate::request::json::check_name;
 use crate::request::{Error, Reply};
 
 pub(super) fn routes() -> Vec<Route> {
@@ -232,6 +233,7 @@ impl Role {
         self.bound_claims_type.check(&self.bound_claims)?;
         let mut names = std::collections::BTreeSet::new();
         for name in self.claim_mappings.values() {
+            check_name(name)?;
             if name == "role" {
                 return Err(Error::bad_request(
                     "metadata key \"role\" is reserved and may not be a mapping destination",

@@ -127,3 +127,13 @@ fn what_is_read_in_place_is_not_copied_and_names_no_other_parameter() {
         }
     }
 }
+
+#[test]
+fn no_text_becomes_an_object_with_the_reserved_name() {
+    let name = json::NUMBER_MEMBER;
+    let nested = json!({"a": [{"b": 1, name: "x"}]}).to_string();
+    for (field, sent) in [("map", format!("{name}=x")), ("object", nested)] {
+        let coerced = fields().coerce(Map::from_iter([(field.to_owned(), sent.into())]));
+        assert!(matches!(coerced, Err(Error::BadRequest(text)) if text.contains("reserved")));
+    }
+}

@@ -255,6 +255,7 @@ fn a_name_that_would_be_read_as_a_number_is_refused_however_it_is_written() {
         post(format!(r#"{{"a":{{"{name}":"1"}}}}"#)),
         post(format!(r#"{{"a":1,"{escaped}" :"x"}}"#)),
         post(format!("{name}=x")),
+        decoded("POST", &format!("/v1/a/{name}"), &[], ""),
         decoded("GET", &format!("/v1/a?{name}=x"), &[], ""),
     ] {
         assert!(result.is_err_and(|refusal| refusal.errors.concat().contains("reserved")));
