@@ -61,7 +61,17 @@ impl Vfs for Disk {
     fn lock(&self, path: &Path) -> io::Result<Lock> {
         let file = options().create(true).truncate(false).open(path)?;
         file.try_lock()?;
-        Ok(Box::new(file))
+        Ok(Box::new(LockedFile(file)))
+    }
+}
+
+struct LockedFile(fs::File);
+
+impl Drop for LockedFile {
+    /// To close it is not enough: a child that any thread has just forked shares the lock until it
+    /// executes its program (`flock(2)`).
+    fn drop(&mut self) {
+        drop(self.0.unlock());
     }
 }
 
@@ -111,3 +121,6 @@ fn options() -> fs::OpenOptions {
     options.read(true).write(true).mode(0o600);
     options
 }
+
+#[cfg(test)]
+mod tests;
