@@ -374,6 +374,11 @@ fn is_allowed(role: &Role, uri: &str) -> bool {
     let parts = |text: &str| {
         let uri: Uri = text.parse().ok()?;
         let host = uri.host()?.to_owned();
+        // A port and nothing else: a provider may read `a.example@localhost` as another host.
+        let after_host = uri.authority()?.as_str().strip_prefix(&host)?;
+        if !after_host.is_empty() {
+            after_host.strip_prefix(':')?.parse::<u16>().ok()?;
+        }
         let rest = uri.path_and_query().map(ToString::to_string).unwrap_or_default();
         LOOPBACK.contains(&host.as_str()).then(|| (uri.scheme_str().map(str::to_owned), host, rest))
     };

@@ -266,6 +266,9 @@ fn urls_are_given_for_registered_redirects_alone() {
         ("http://127.0.0.1:1/oidc/callback", false),
         ("https://localhost:1/oidc/callback", false),
         ("http://localhost:1/other", false),
+        ("http://evil.example@localhost:1/oidc/callback", false),
+        ("http://localhost:1@localhost:1/oidc/callback", false),
+        ("http://localhost:1.evil.example/oidc/callback", false),
         ("http://localhost.evil.example/oidc/callback", false),
         ("http://localhost:8250@evil.example/oidc/callback", false),
     ] {
