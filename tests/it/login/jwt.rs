@@ -388,6 +388,13 @@ fn bad_configurations_and_roles_are_refused_and_leave_nothing() {
             "400 metadata key \"role\" is reserved and may not be a mapping destination",
         ),
         (
+            json!({
+                "role_type": "jwt", "user_claim": "sub", "bound_subject": "x",
+                "claim_mappings": {"a": "$serde_json::private::Number"},
+            }),
+            "400 the name \"$serde_json::private::Number\" is reserved: choose another",
+        ),
+        (
             json!({"role_type": "jwt", "user_claim": "sub", "bound_subject": "x", "max_age": -5}),
             "400 error converting input for field \"max_age\": cannot provide negative value '-5'",
         ),
