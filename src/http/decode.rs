@@ -101,22 +101,14 @@ impl Head {
         Request { id, ..self.request }
     }
 
-    /// The memory that the body's parameters will take, in bytes.
-    pub(super) fn weigh(&self, body: &[u8], limits: JsonLimits) -> Result<usize, Refusal> {
-        let body = body.trim_ascii();
-        Ok(match self.body {
-            BodyKind::Ignored | BodyKind::Binary => 0,
-            BodyKind::Form if is_form(body) => form_fields(body, limits)? * json::MEMBER_BYTES,
-            BodyKind::Form | BodyKind::Json => json::weigh(body, limits)?,
-        })
-    }
-
-    /// Adds the body's parameters.
+    /// Adds the body's parameters. Before they are built, `reserve` is told the memory that they will
+    /// take, in bytes, and may refuse it.
     pub(super) fn with_body(
         self,
         id: String,
         body: &[u8],
         limits: JsonLimits,
+        reserve: impl FnOnce(usize) -> Result<(), Refusal>,
     ) -> Result<Request, Refusal> {
         let mut request = Request { id, ..self.request };
         let body = body.trim_ascii();
@@ -124,12 +116,18 @@ impl Head {
             BodyKind::Ignored | BodyKind::Binary => {}
             _ if body.is_empty() => {}
             BodyKind::Form if is_form(body) => {
-                request.params = form_params(body, limits)?;
+                reserve(form_fields(body, limits)? * json::MEMBER_BYTES)?;
+                request.params = form_params(body)?;
             }
-            BodyKind::Form | BodyKind::Json if request.params.is_empty() => {
-                request.params = json::object(body, limits)?;
+            BodyKind::Form | BodyKind::Json => {
+                let weighed = json::weigh(body, limits)?;
+                reserve(weighed.parsed_bytes)?;
+                if request.params.is_empty() {
+                    request.params = weighed.object()?;
+                } else {
+                    request.params.extend(weighed.object()?);
+                }
             }
-            BodyKind::Form | BodyKind::Json => request.params.extend(json::object(body, limits)?),
         }
         Ok(request)
     }
@@ -271,10 +269,9 @@ fn form_fields(body: &[u8], limits: JsonLimits) -> Result<usize, Refusal> {
 }
 
 /// As in Vault, repeated names are joined by commas and the query is not looked at.
-fn form_params(body: &[u8], limits: JsonLimits) -> Result<Params, Refusal> {
+fn form_params(body: &[u8]) -> Result<Params, Refusal> {
     let invalid = || Refusal::text(400, "the form is not valid percent-encoded UTF-8");
     let text = std::str::from_utf8(body).map_err(|_| invalid())?;
-    form_fields(body, limits)?;
     let mut params = Params::new();
     for (name, value) in path::pairs(text).ok_or_else(invalid)? {
         check_name(&name)?;

@@ -7,29 +7,38 @@ use super::settings::JsonLimits;
 use crate::request::json::{NUMBER_MEMBER, check_name};
 use crate::request::{Error, Params};
 
-/// Numbers keep their text: nothing is rounded.
-///
-/// # Errors
-/// What is over the limits, no JSON, or no object. `null` stands for an object without members.
-pub(super) fn object(body: &[u8], limits: JsonLimits) -> Result<Params, Error> {
-    let _bytes = weigh(body, limits)?;
-    let mut reader = serde_json::Deserializer::from_slice(body);
-    // The depth was counted above, and more than serde's own 128 levels are allowed.
-    reader.disable_recursion_limit();
-    let value = Value::deserialize(&mut reader)
-        .and_then(|value| reader.end().map(|()| value))
-        .map_err(|error| failed(&error.to_string()))?;
-    match value {
-        Value::Object(params) => Ok(params),
-        Value::Null => Ok(Params::new()),
-        other => Err(failed(&format!("the body is {}, not an object", kind(&other)))),
+/// A body that is within the limits: no other is parsed.
+pub(super) struct Weighed<'a> {
+    body: &'a [u8],
+    /// The memory that it will take at most once it is parsed, roughly.
+    pub(super) parsed_bytes: usize,
+}
+
+impl Weighed<'_> {
+    /// Numbers keep their text: nothing is rounded.
+    ///
+    /// # Errors
+    /// What is no JSON, or no object. `null` stands for an object without members.
+    pub(super) fn object(self) -> Result<Params, Error> {
+        let mut reader = serde_json::Deserializer::from_slice(self.body);
+        // The depth was counted, and more than serde's own 128 levels are allowed.
+        reader.disable_recursion_limit();
+        let value = Value::deserialize(&mut reader)
+            .and_then(|value| reader.end().map(|()| value))
+            .map_err(|error| failed(&error.to_string()))?;
+        match value {
+            Value::Object(params) => Ok(params),
+            Value::Null => Ok(Params::new()),
+            other => Err(failed(&format!("the body is {}, not an object", kind(&other)))),
+        }
     }
 }
 
-/// The memory that the parsed body will take at most, roughly, in bytes. Counts without
-/// building it. What it counts is at least what a parser would make of the body, be
-/// it valid or not.
-pub(super) fn weigh(body: &[u8], limits: JsonLimits) -> Result<usize, Error> {
+/// Counts without building anything: at least what a parser would make of the body, be it valid or not.
+///
+/// # Errors
+/// What is over the limits.
+pub(super) fn weigh(body: &[u8], limits: JsonLimits) -> Result<Weighed<'_>, Error> {
     let (mut depth, mut strings, mut members) = (0_usize, 0_usize, 0_usize);
     let mut bytes = body.iter();
     while let Some(byte) = bytes.next() {
@@ -60,7 +69,7 @@ pub(super) fn weigh(body: &[u8], limits: JsonLimits) -> Result<usize, Error> {
             }
         }
     }
-    Ok(members * MEMBER_BYTES + strings * STRING_BYTES)
+    Ok(Weighed { body, parsed_bytes: members * MEMBER_BYTES + strings * STRING_BYTES })
 }
 
 /// Checks the string with which `from` begins and that `after` follows, where it is a name.

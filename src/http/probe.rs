@@ -19,5 +19,5 @@ pub fn api_path(raw: &str) -> Option<String> {
 /// # Errors
 /// Where it is no JSON object, or over the limits.
 pub fn parameters(body: &[u8]) -> Result<Params, Error> {
-    json::object(body, JsonLimits::default())
+    json::weigh(body, JsonLimits::default())?.object()
 }

@@ -225,9 +225,8 @@ impl Service {
         if head.body() == BodyKind::Binary {
             return Ok((head.into_request(id), Some(Upload::whole(&bytes)), share));
         }
-        let parsed_bytes = head.weigh(&bytes, self.settings.json)?;
-        self.budget.grow(&mut share, bytes.len().saturating_add(parsed_bytes))?;
-        Ok((head.with_body(id, &bytes, self.settings.json)?, None, share))
+        let reserve = |parsed| self.budget.grow(&mut share, bytes.len().saturating_add(parsed));
+        Ok((head.with_body(id, &bytes, self.settings.json, reserve)?, None, share))
     }
 
     /// Runs the handler in a task of its own, and waits for it as long as the deadline allows.

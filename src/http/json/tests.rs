@@ -1,6 +1,9 @@
 use super::super::settings::JsonLimits;
-use super::object;
-use crate::request::Error;
+use crate::request::{Error, Params};
+
+fn object(body: &[u8], limits: JsonLimits) -> Result<Params, Error> {
+    super::weigh(body, limits)?.object()
+}
 
 #[test]
 fn objects_are_read_and_numbers_keep_their_text() {
