@@ -3,8 +3,9 @@
 //! A node that has just started cannot know what lease it gave a leader before: until the longest
 //! election timeout is over it grants no vote and does not stand. A sealed node stands only when
 //! there has been no leader for long, as a caretaker: it replicates until an unsealed node can
-//! lead. So does one that is stalled.
+//! lead. So does one that is stalled. One that was removed never stands.
 
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Mutex, PoisonError};
 use std::time::Duration;
 
@@ -34,6 +35,7 @@ pub(super) struct Candidacy {
     heard_again: Notify,
     candidate: watch::Sender<bool>,
     stall: Mutex<Option<Stall>>,
+    is_removed: AtomicBool,
     /// Since a leader was last heard, one has wanted to lead whose log was behind this node's.
     is_ahead: watch::Sender<bool>,
 }
@@ -58,12 +60,17 @@ impl Candidacy {
             heard_again: Notify::new(),
             candidate: watch::Sender::new(false),
             stall: Mutex::default(),
+            is_removed: AtomicBool::new(false),
             is_ahead: watch::Sender::new(false),
         }
     }
 
     pub(super) fn set_candidate(&self, candidate: bool) {
         self.candidate.send_replace(candidate);
+    }
+
+    pub(super) fn note_removal(&self) {
+        self.is_removed.store(true, Ordering::Relaxed);
     }
 
     pub(super) fn set_stall(&self, stall: Option<Stall>) -> Option<Stall> {
@@ -141,7 +148,9 @@ impl Candidacy {
 
     /// Whether it may stand of its own accord.
     pub(super) fn may_stand(&self) -> bool {
-        Instant::now() >= self.guarded_until && (self.accepts_transfer() || self.is_leaderless())
+        !self.is_removed.load(Ordering::Relaxed)
+            && Instant::now() >= self.guarded_until
+            && (self.accepts_transfer() || self.is_leaderless())
     }
 }
 

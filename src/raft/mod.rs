@@ -263,6 +263,12 @@ impl RaftLog {
         self.candidacy.set_candidate(candidate);
     }
 
+    /// This node was removed, and stands no more. Its own log may name it as a voter for ever: the
+    /// others have cut it off before they changed that.
+    pub fn note_removal(&self) {
+        self.candidacy.note_removal();
+    }
+
     /// What of this node hangs: meanwhile it is no candidate. Answers what was said before.
     pub fn set_stall(&self, stall: Option<Stall>) -> Option<Stall> {
         self.candidacy.set_stall(stall)

@@ -28,6 +28,7 @@ pub async fn watch_removal(control: Arc<Control>) {
         tokio::time::sleep(PAUSE).await;
     }
     tracing::error!("{REMOVED}");
+    node.raft().note_removal();
     control.close();
 }
 

@@ -20,12 +20,14 @@ async fn a_node_that_voted_before_it_started_grants_nothing_at_first() {
 }
 
 #[tokio::test]
-async fn a_sealed_node_stands_after_long_without_a_leader() {
+async fn a_sealed_node_stands_after_long_without_a_leader_unless_it_was_removed() {
     let mut timing = Timing::new(Profile::Wan, 100);
     timing.election_max = Duration::ZERO;
     let candidacy = Candidacy::new(&timing, true);
     assert!(candidacy.may_stand());
     assert!(!candidacy.accepts_transfer());
+    candidacy.note_removal();
+    assert!(!candidacy.may_stand());
 }
 
 #[tokio::test]
