@@ -227,10 +227,20 @@ impl World {
     }
 
     pub(super) async fn join(&self, name: &str) {
-        let (leader, node) = (self.leader(|_| true).await, self.node(name));
-        let raft = &self.node(leader).raft;
-        raft.add_learner(node.raft.id(), node.info.clone()).await.unwrap();
-        raft.promote(node.raft.id(), None, DEADLINE).await.unwrap();
+        let node = self.node(name);
+        let join = async || {
+            let raft = &self.node(self.leader(|_| true).await).raft;
+            raft.add_learner(node.raft.id(), node.info.clone()).await?;
+            raft.promote(node.raft.id(), None, DEADLINE).await
+        };
+        let joined = async {
+            // On a busy machine a leader's lease lapses for a moment. A server tries again, too.
+            while let Err(error) = join().await {
+                assert!(matches!(error, MembershipError::NotLeader), "{error:?}");
+                tokio::time::sleep(self.options.timing.heartbeat).await;
+            }
+        };
+        within(joined, &format!("`{name}` votes")).await;
     }
 
     pub(super) fn identity(&self, name: &str) -> Arc<Identity> {

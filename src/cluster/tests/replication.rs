@@ -365,7 +365,7 @@ async fn the_largest_transaction_reaches_a_follower() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 1)]
 async fn a_node_that_leaves_is_replaced_in_one_change() {
-    let mut world = World::of(&["a", "b", "c"], options()).await;
+    let mut world = World::of(&["a", "b", "c"], patient()).await;
     world.put(1, b"one").await;
     let old = world.id("c");
     world.kill("c");
