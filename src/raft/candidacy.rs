@@ -3,7 +3,8 @@
 //! A node that has just started cannot know what lease it gave a leader before: until the longest
 //! election timeout is over it grants no vote and does not stand. A sealed node stands only when
 //! there has been no leader for long, as a caretaker: it replicates until an unsealed node can
-//! lead. So does one that is stalled. One that was removed never stands.
+//! lead. So does one that is stalled. One that was removed never stands. One whose disk is slow
+//! lets the election end in which it has voted.
 
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Mutex, PoisonError};
@@ -28,7 +29,9 @@ pub enum Stall {
 pub(super) struct Candidacy {
     /// Until then votes are refused.
     guarded_until: Instant,
-    caretaker_after: Duration,
+    timing: Timing,
+    /// Until then it does not stand; `None` while a vote is being saved.
+    waits_until: Mutex<Option<Instant>>,
     heard: Mutex<Heard>,
     /// What is shorter is no silence: heartbeats may be late.
     silence_min: Duration,
@@ -54,7 +57,8 @@ impl Candidacy {
         let guard = if has_voted { timing.election_max } else { Duration::ZERO };
         Self {
             guarded_until: now + guard,
-            caretaker_after: timing.caretaker_after(),
+            timing: *timing,
+            waits_until: Mutex::new(Some(now)),
             heard: Mutex::new(Heard { at: now, silence: None }),
             silence_min: timing.heartbeat * 2,
             heard_again: Notify::new(),
@@ -124,7 +128,7 @@ impl Candidacy {
     /// Whether there has been no leader for so long that the last one known leads no more, as far
     /// as this node can tell: elections are over sooner.
     pub(super) fn is_leaderless(&self) -> bool {
-        self.since_leader() >= self.caretaker_after
+        self.since_leader() >= self.timing.caretaker_after()
     }
 
     /// How long no leader was heard of, where one has just been heard again.
@@ -135,6 +139,35 @@ impl Candidacy {
 
     fn lock(&self) -> std::sync::MutexGuard<'_, Heard> {
         self.heard.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    /// Raft does nothing else while `save` runs, but its timers go on: afterwards it would stand at once.
+    pub(super) async fn saving_vote<T>(
+        &self,
+        is_committed: bool,
+        save: impl Future<Output = T>,
+    ) -> T {
+        let begun = Instant::now();
+        *self.waits_until() = None;
+        let saved = save.await;
+        let wait = wait_after_vote(&self.timing, is_committed, begun.elapsed());
+        *self.waits_until() = Some(Instant::now() + wait);
+        saved
+    }
+
+    /// The leader that was voted for is not merely silent.
+    pub(super) fn end_wait(&self) {
+        if let Some(until) = self.waits_until().as_mut() {
+            *until = Instant::now();
+        }
+    }
+
+    pub(super) fn is_saving_vote(&self) -> bool {
+        self.waits_until().is_none()
+    }
+
+    fn waits_until(&self) -> std::sync::MutexGuard<'_, Option<Instant>> {
+        self.waits_until.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     /// Whether it may answer a candidate: one whom the leader itself has asked to stand, always.
@@ -150,7 +183,18 @@ impl Candidacy {
     pub(super) fn may_stand(&self) -> bool {
         !self.is_removed.load(Ordering::Relaxed)
             && Instant::now() >= self.guarded_until
+            && self.waits_until().is_some_and(|until| Instant::now() >= until)
             && (self.accepts_transfer() || self.is_leaderless())
+    }
+}
+
+/// By how long it `took` to save it.
+fn wait_after_vote(timing: &Timing, is_committed: bool, took: Duration) -> Duration {
+    if is_committed && took >= timing.election_min {
+        // The new leader had no answer meanwhile, and may have fallen silent for that.
+        timing.election_max + timing.probe_interval()
+    } else {
+        took.min(timing.election_max)
     }
 }
 

@@ -45,6 +45,11 @@ impl Timing {
         (self.election_max * 3).max(ISOLATED_MIN)
     }
 
+    /// A leader whose lease has lapsed is silent for so long, and then tries again for as long.
+    pub(super) fn probe_interval(&self) -> Duration {
+        self.election_max * 4
+    }
+
     /// After so long without a leader, a node that is no candidate stands all the same.
     pub fn caretaker_after(&self) -> Duration {
         self.election_max * 4
@@ -116,7 +121,7 @@ impl Options {
             enable_leader_restore: Some(false),
             // Else a leader that reaches one node, but no quorum, would keep that node from
             // voting for one that does.
-            quorum_loss_probe_interval: Some(election_max.saturating_mul(4)),
+            quorum_loss_probe_interval: Some(milliseconds(self.timing.probe_interval())),
             // Entries come in groups already: followers need not wait for more.
             broadcast_submitted_on_append: Some(true),
             max_payload_entries: 1024,

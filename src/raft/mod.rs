@@ -3,6 +3,7 @@
 //! **Invariant:** what passes here is ciphertext. Entries are opaque but for what `apply` needs,
 //! and no type that names plaintext is imported, so that a sealed node replicates like any other.
 
+mod ballots;
 mod callers;
 mod candidacy;
 mod config;
@@ -23,6 +24,7 @@ mod proposals;
 mod read_index;
 mod recover;
 mod retention;
+mod runtime;
 mod service;
 mod sizes;
 mod snapshot;
@@ -176,7 +178,7 @@ impl RaftLog {
         };
         let candidacy = Arc::new(Candidacy::new(&parts.options.timing, vote.is_some()));
         let tap = Arc::new(Tap::new(vote));
-        let log = TappedLog { log: parts.log, tap: tap.clone() };
+        let log = TappedLog { log: parts.log, tap: tap.clone(), candidacy: candidacy.clone() };
         let statuses = Arc::new(Statuses::default());
         let machine = StateMachine::new(parts.state.clone(), parts.observer)?;
         let (applied, sizes) = (machine.applied_watch(), machine.sizes());

@@ -239,7 +239,9 @@ impl RaftNetworkV2<TypeConfig> for Connection {
         option: RPCOption,
     ) -> Result<VoteResponse<TypeConfig>, RPCError<TypeConfig>> {
         let message = encode_vote_request(self.header, &request);
-        let response = within(option.soft_ttl(), self.client.vote(message)).await?;
+        let _ballot = self.statuses.ballots.open(self.header.target);
+        let response =
+            within(option.hard_ttl().max(VOTE_WAIT_MIN), self.client.vote(message)).await?;
         self.statuses.note_contact();
         decode_vote_response(&response.into_inner())
     }
@@ -249,6 +251,9 @@ impl RaftNetworkV2<TypeConfig> for Connection {
         request: VoteRequest<TypeConfig>,
         option: RPCOption,
     ) -> Result<VoteResponse<TypeConfig>, RPCError<TypeConfig>> {
+        if self.statuses.ballots.is_open(self.header.target) {
+            return Err(unreachable_because("its vote in the last election is still awaited"));
+        }
         let message = encode_vote_request(self.header, &request);
         let response = within(option.soft_ttl(), self.client.pre_vote(message)).await?;
         self.statuses.note_contact();
@@ -383,6 +388,9 @@ pub const VERSION: u32 = 1;
 
 /// At both ends. A message holds one chunk of entries, and a chunk at least one entry.
 pub const MESSAGE_BYTES_MAX: usize = 64 * 1024 * 1024;
+
+/// The voter has to flush its disk, which counts as hung only after as long.
+const VOTE_WAIT_MIN: Duration = Duration::from_secs(5);
 
 const BACKOFF_LAST: Duration = Duration::from_millis(100);
 const NO_CONFLICT: &str = "a conflict before the first entry";

@@ -8,6 +8,7 @@ use std::time::Duration;
 use tokio::time::Instant;
 use tonic::transport::Channel;
 
+use super::ballots::Ballots;
 use super::following::Following;
 use super::hearsay::Hearsay;
 use super::pace::Pace;
@@ -87,6 +88,7 @@ pub(super) struct Statuses {
     heard: Mutex<BTreeMap<u64, Heard>>,
     contact: Mutex<Instant>,
     told_committed: AtomicU64,
+    pub(super) ballots: Ballots,
     pub(super) following: Following,
     pub(super) hearsay: Hearsay,
     pub(super) heartbeats: Pace,
@@ -100,6 +102,7 @@ impl Default for Statuses {
             heard: Mutex::default(),
             contact: Mutex::new(Instant::now()),
             told_committed: AtomicU64::new(0),
+            ballots: Ballots::default(),
             following: Following::new(Instant::now()),
             hearsay: Hearsay::default(),
             heartbeats: Pace::of_heartbeats(),

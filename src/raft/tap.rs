@@ -4,19 +4,19 @@
 //! node applies it.
 
 use std::io;
-use std::sync::atomic::{AtomicBool, AtomicU64, Ordering::SeqCst};
+use std::sync::atomic::{AtomicU64, Ordering::SeqCst};
 use std::sync::{Arc, Mutex, PoisonError};
 
 use openraft::storage::{IOFlushed, LogState, RaftLogStorage};
 use openraft::{EntryPayload, OptionalSend};
 
+use super::candidacy::Candidacy;
 use super::types::{Entry, LogId, TypeConfig, Vote, leadership};
 use crate::record::Leadership;
 
 /// What the log was last given, sooner than raft reports it.
 pub(super) struct Tap {
     vote: Mutex<Option<Leadership>>,
-    is_saving_vote: AtomicBool,
     membership: AtomicU64,
     committed: AtomicU64,
 }
@@ -24,13 +24,8 @@ pub(super) struct Tap {
 impl Tap {
     pub(super) fn new(vote: Option<Vote>) -> Self {
         let vote = Mutex::new(vote.map(|vote| leadership(&vote.leader_id)));
-        let (is_saving_vote, membership, committed) = Default::default();
-        Self { vote, is_saving_vote, membership, committed }
-    }
-
-    /// Raft does nothing else meanwhile.
-    pub(super) fn is_saving_vote(&self) -> bool {
-        self.is_saving_vote.load(SeqCst)
+        let (membership, committed) = Default::default();
+        Self { vote, membership, committed }
     }
 
     /// Whether this node has voted for nobody since that leader.
@@ -66,6 +61,7 @@ impl Tap {
 pub(super) struct TappedLog<L> {
     pub(super) log: L,
     pub(super) tap: Arc<Tap>,
+    pub(super) candidacy: Arc<Candidacy>,
 }
 
 impl<L: RaftLogStorage<TypeConfig>> RaftLogStorage<TypeConfig> for TappedLog<L> {
@@ -73,10 +69,7 @@ impl<L: RaftLogStorage<TypeConfig>> RaftLogStorage<TypeConfig> for TappedLog<L> 
 
     async fn save_vote(&mut self, vote: &Vote) -> io::Result<()> {
         self.tap.vote(vote);
-        self.tap.is_saving_vote.store(true, SeqCst);
-        let saved = self.log.save_vote(vote).await;
-        self.tap.is_saving_vote.store(false, SeqCst);
-        saved
+        self.candidacy.saving_vote(vote.committed, self.log.save_vote(vote)).await
     }
 
     async fn append<I>(&mut self, entries: I, callback: IOFlushed<TypeConfig>) -> io::Result<()>

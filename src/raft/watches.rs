@@ -198,7 +198,7 @@ pub(super) async fn hold_ticks(log: Weak<RaftLog>, every: Duration) {
     loop {
         tokio::time::sleep(every).await;
         let Some(log) = log.upgrade() else { return };
-        let is_held = log.stall() == Some(Stall::Disk) && log.witnesses.tap.is_saving_vote();
+        let is_held = log.stall() == Some(Stall::Disk) && log.candidacy.is_saving_vote();
         log.raft.runtime_config().tick(!is_held);
     }
 }

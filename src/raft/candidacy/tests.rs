@@ -47,3 +47,31 @@ async fn silence_is_known_once_a_leader_is_heard_again() {
     assert!(candidacy.last_silence().is_some_and(|known| known >= silence));
     assert!(candidacy.heard_again().now_or_never().is_some());
 }
+
+#[tokio::test]
+async fn a_node_stands_neither_while_it_saves_a_vote_nor_soon_after_a_slow_one_for_a_leader() {
+    // Each flush is slow, and the wait after it endless.
+    let timing = Timing { election_min: Duration::ZERO, ..Timing::new(Profile::Wan, 100) };
+    let candidacy = Candidacy::new(&timing, false);
+    candidacy.set_candidate(true);
+    assert!(candidacy.may_stand());
+    assert!(!candidacy.saving_vote(true, async { candidacy.may_stand() }).await);
+    assert!(!candidacy.may_stand() && !candidacy.is_saving_vote());
+    assert!(candidacy.accepts_transfer());
+    candidacy.end_wait();
+    assert!(candidacy.may_stand());
+}
+
+#[test]
+fn the_wait_after_a_vote_is_short_on_a_fast_disk_and_bounded_on_one_that_hung() {
+    for (is_committed, took, wait) in [
+        (true, 2, 2),
+        (false, 200, 200),
+        (true, 200, 1500),
+        (false, 60_000, 300),
+        (true, 60_000, 1500),
+    ] {
+        let found = wait_after_vote(&Timing::default(), is_committed, Duration::from_millis(took));
+        assert_eq!(found.as_millis(), wait, "{is_committed} {took}");
+    }
+}

@@ -228,3 +228,22 @@ async fn what_is_to_be_sent_is_let_go_with_the_answers() {
     assert!(let_go.is_ok(), "raft would wait for it");
     serving.abort();
 }
+
+#[tokio::test]
+async fn only_who_still_owes_a_vote_is_not_asked_about_another_election() {
+    let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
+    let (mut network, serving) = echoing(listener, Echo::default());
+    let request = || VoteRequest::new(Vote::new(1, 7), None);
+    let mut voter = network.new_client(8, &NodeInfo::default()).await;
+    let mut is_asked = async |node| {
+        let mut connection = network.new_client(node, &NodeInfo::default()).await;
+        let refusal = connection.pre_vote(request(), RPCOption::new(STALL)).await.unwrap_err();
+        !refusal.to_string().contains("still awaited")
+    };
+    let mut vote = Box::pin(voter.vote(request(), RPCOption::new(STALL)));
+    assert!(vote.as_mut().now_or_never().is_none());
+    assert_eq!((is_asked(8).await, is_asked(9).await), (false, true));
+    assert!(vote.await.unwrap().vote_granted);
+    assert!(is_asked(8).await);
+    serving.abort();
+}
