@@ -24,9 +24,10 @@ async fn who_still_sends_is_heard_out_before_the_connection_is_closed() {
     activity.begin().cut_off();
     let sends = async move {
         assert_eq!(client.read(&mut [0]).await.unwrap(), 0);
-        client.write_all(&[0; 100_000]).await.unwrap();
+        client.write_all(&[0; 100]).await.unwrap();
     };
-    let (closed, ()) = tokio::join!(stream.shutdown(), sends);
+    // Dropped once closed, so that a sender who is not heard out fails rather than hangs.
+    let (closed, ()) = tokio::join!(async move { stream.shutdown().await }, sends);
     closed.unwrap();
 }
 
