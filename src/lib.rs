@@ -56,6 +56,7 @@ pub mod audit_log;
 pub mod clock;
 pub mod costly;
 pub mod crypto;
+pub mod derived;
 pub mod duration;
 pub mod hcl;
 pub mod network;

@@ -1,8 +1,10 @@
 //! The policies of a namespace as they are stored, one record each, and what a set of them grants.
 
-use std::collections::BTreeMap;
-use std::ops::Bound;
-use std::sync::{Arc, Mutex, PoisonError};
+mod cache;
+
+pub use cache::AclCache;
+
+use std::sync::Arc;
 
 use metrics::histogram;
 use serde::{Deserialize, Deserializer, Serialize};
@@ -121,18 +123,8 @@ impl<'s, 't> PolicyStore<'s, 't> {
                 found.push((name.as_str(), parsed));
             }
         }
-        let home = self.scope.home();
-        let depends = found.iter().any(|(_, parsed)| parsed.1.templated);
-        let identity = identity.filter(|_| depends);
-        if let Some(acl) = cache.and_then(|cache| cache.get(home, &found, identity, now)) {
-            return Ok(acl);
-        }
-        let named: Vec<Policy> = found.iter().map(|(name, parsed)| parsed.named(name)).collect();
-        let acl = Arc::new(Acl::compile(&named, identity.map(Arc::as_ref), now));
-        if let Some(cache) = cache {
-            cache.insert(home, found, identity, acl.clone());
-        }
-        Ok(acl)
+        let named = || found.iter().map(|(name, parsed)| parsed.named(name)).collect();
+        Ok(cache::compiled(cache, (self.scope.home(), &found), named, identity, now))
     }
 
     /// What policies of several namespaces grant together: the paths in them, and those that are
@@ -160,21 +152,11 @@ impl<'s, 't> PolicyStore<'s, 't> {
         }
         let found: Vec<(&str, Arc<Parsed>)> =
             found.iter().map(|(key, parsed)| (key.as_str(), parsed.clone())).collect();
-        let depends = found.iter().any(|(_, parsed)| parsed.1.templated);
-        let identity = identity.filter(|_| depends);
-        if let Some(acl) = cache.and_then(|cache| cache.get("", &found, identity, now)) {
-            return Ok(acl);
-        }
         let named = found.iter().zip(&places).map(|((_, parsed), (name, namespace))| Policy {
             namespace: (*namespace).to_owned(),
             ..parsed.named(name)
         });
-        let named: Vec<Policy> = named.collect();
-        let acl = Arc::new(Acl::compile(&named, identity.map(Arc::as_ref), now));
-        if let Some(cache) = cache {
-            cache.insert("", found, identity, acl.clone());
-        }
-        Ok(acl)
+        Ok(cache::compiled(cache, ("", &found), || named.clone().collect(), identity, now))
     }
 
     fn parsed(&mut self, name: &str) -> Result<Option<Arc<Parsed>>, Error> {
@@ -193,101 +175,9 @@ impl Parsed {
     }
 }
 
-/// Compiled sets of policies. One is good while each of its policies is the very record it was
-/// made of, and so is the identity that its templates were filled in with.
-#[derive(Default)]
-pub struct AclCache(Mutex<Sets>);
-
-#[derive(Default)]
-struct Sets {
-    compiled: BTreeMap<SetKey, Compiled>,
-    /// Where the last victim was. Going round, every set comes up once.
-    last_victim: Option<SetKey>,
-}
-
-/// The namespace's home (empty: of several, whose homes are in the names), the id of the identity (empty where no template asks for
-/// one, or there is none) and the names, a line each. Sets that are written alike take each other's place, and no more.
-type SetKey = String;
-
-struct Compiled {
-    of: Vec<Arc<Parsed>>,
-    identity: Option<Arc<Identity>>,
-    acl: Arc<Acl>,
-}
-
-impl AclCache {
-    fn get(
-        &self,
-        home: &str,
-        found: &[(&str, Arc<Parsed>)],
-        identity: Option<&Arc<Identity>>,
-        now: Timestamp,
-    ) -> Option<Arc<Acl>> {
-        let sets = self.lock();
-        let compiled = sets.compiled.get(&set_key(home, found, identity))?;
-        let same = compiled.of.len() == found.len()
-            && compiled.of.iter().zip(found).all(|(of, (_, now))| Arc::ptr_eq(of, now));
-        let same_identity = match (&compiled.identity, identity) {
-            (Some(of), Some(now)) => Arc::ptr_eq(of, now),
-            (None, None) => true,
-            _ => false,
-        };
-        let current = compiled.acl.valid_until().is_none_or(|until| now < until);
-        (same && same_identity && current).then(|| compiled.acl.clone())
-    }
-
-    fn insert(
-        &self,
-        home: &str,
-        found: Vec<(&str, Arc<Parsed>)>,
-        identity: Option<&Arc<Identity>>,
-        acl: Arc<Acl>,
-    ) {
-        let mut sets = self.lock();
-        let key = set_key(home, &found, identity);
-        if sets.compiled.len() >= SETS_MAX && !sets.compiled.contains_key(&key) {
-            sets.drop_one();
-        }
-        let of = found.into_iter().map(|(_, parsed)| parsed).collect();
-        sets.compiled.insert(key, Compiled { of, identity: identity.cloned(), acl });
-    }
-
-    /// On seal: rules name paths.
-    pub fn clear(&self) {
-        *self.lock() = Sets::default();
-    }
-
-    fn lock(&self) -> std::sync::MutexGuard<'_, Sets> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-}
-
-impl Sets {
-    fn drop_one(&mut self) {
-        let after = self.last_victim.take().map_or(Bound::Unbounded, Bound::Excluded);
-        let next = self.compiled.range((after, Bound::Unbounded)).next();
-        let victim = next.or_else(|| self.compiled.first_key_value()).map(|(key, _)| key.clone());
-        if let Some(victim) = victim {
-            self.compiled.remove(&victim);
-            self.last_victim = Some(victim);
-        }
-    }
-}
-
-fn set_key(home: &str, found: &[(&str, Arc<Parsed>)], identity: Option<&Arc<Identity>>) -> SetKey {
-    let id = identity.map_or("", |identity| &identity.id);
-    let lines = [home, id].into_iter().chain(found.iter().map(|(name, _)| *name));
-    let mut key = String::with_capacity(lines.clone().map(|line| line.len() + 1).sum());
-    key.extend(lines.flat_map(|line| [line, "\n"]));
-    key
-}
-
 /// A policy's name may hold slashes; a record's may not.
 fn key(name: &str) -> String {
     [DIRECTORY, "/", &as_name(name)].concat()
 }
 
 const DIRECTORY: &str = "policy/acl";
-
-/// Different sets of policies that are kept compiled: one for each entity where templates ask.
-const SETS_MAX: usize = 8192;

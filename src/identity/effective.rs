@@ -1,12 +1,13 @@
 //! What an entity brings to a token: policies, and what templates may say of it.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 
 use super::IdentityStore;
 use super::elsewhere::home_of;
 use super::members::is_bound;
 use super::records::{Entity, Group, Membership};
+use crate::derived::Derived;
 use crate::policy::sanitize_names;
 use crate::request::{Error, Identity, IdentityAlias, IdentityGroup};
 
@@ -69,12 +70,14 @@ impl IdentityStore<'_, '_> {
             }
             groups.insert(id, group);
         }
-        if let Some(known) = cache.and_then(|cache| cache.get(&entity, &membership, &groups)) {
+        if let Some(known) = cache.and_then(|cache| cache.get(&entity.id, |who| Some(who.clone())))
+            && known.is_of(&entity, &membership, &groups)
+        {
             return Ok(Some(known));
         }
         let who = Arc::new(Who::new(entity, membership, direct_groups, groups));
         if let Some(cache) = cache {
-            cache.insert(who.clone());
+            cache.insert(who.entity.id.clone(), who.clone(), who.bytes());
         }
         Ok(Some(who))
     }
@@ -146,52 +149,40 @@ impl Who {
         }
         sanitize_names(token_policies.iter().chain(&self.policies))
     }
-}
 
-/// Entities that made requests lately, each good while every record that it was made of is the
-/// very same.
-#[derive(Default)]
-pub struct WhoCache(Mutex<BTreeMap<String, Arc<Who>>>);
-
-impl WhoCache {
-    fn get(
+    fn is_of(
         &self,
         entity: &Arc<Entity>,
         membership: &Option<Arc<Membership>>,
         groups: &BTreeMap<String, Arc<Group>>,
-    ) -> Option<Arc<Who>> {
-        let known = self.lock().get(&entity.id)?.clone();
-        let same_membership = match (&known.membership, membership) {
-            (Some(a), Some(b)) => Arc::ptr_eq(a, b),
-            (None, None) => true,
-            _ => false,
-        };
-        let same = Arc::ptr_eq(&known.entity, entity)
-            && same_membership
-            && known.all_groups.len() == groups.len()
-            && known.all_groups.values().zip(groups.values()).all(|(a, b)| Arc::ptr_eq(a, b));
-        same.then_some(known)
+    ) -> bool {
+        Arc::ptr_eq(&self.entity, entity)
+            && self.membership.as_ref().map(Arc::as_ptr) == membership.as_ref().map(Arc::as_ptr)
+            && self.all_groups.len() == groups.len()
+            && self.all_groups.values().zip(groups.values()).all(|(a, b)| Arc::ptr_eq(a, b))
     }
 
-    fn insert(&self, who: Arc<Who>) {
-        let mut known = self.lock();
-        if known.len() >= ENTITIES_MAX && !known.contains_key(&who.entity.id) {
-            // Ids are drawn: the next in order is as good a victim as any.
-            let next = known.range(who.entity.id.clone()..).next();
-            let victim = next.or_else(|| known.first_key_value()).map(|(id, _)| id.clone());
-            victim.and_then(|id| known.remove(&id));
-        }
-        known.insert(who.entity.id.clone(), who);
-    }
-
-    /// On seal: it holds plaintext.
-    pub fn clear(&self) {
-        self.lock().clear();
-    }
-
-    fn lock(&self) -> MutexGuard<'_, BTreeMap<String, Arc<Who>>> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+    /// In memory, roughly. Metadata is there twice: in its record, and for templates.
+    fn bytes(&self) -> usize {
+        let aliases = self.entity.aliases.iter();
+        let metadata = aliases
+            .flat_map(|alias| [&alias.metadata, &alias.custom_metadata])
+            .chain(self.all_groups.values().map(|group| &group.metadata))
+            .chain([&self.entity.metadata]);
+        let records =
+            (1 + self.entity.aliases.len()) * RECORD_BYTES + self.all_groups.len() * GROUP_BYTES;
+        let texts = metadata.flatten().flat_map(|(key, value)| [key, value]);
+        let texts = texts.chain(&self.policies).chain(self.elsewhere.values().flatten());
+        records + 2 * texts.map(|text| size_of::<String>() + text.len()).sum::<usize>()
     }
 }
 
-const ENTITIES_MAX: usize = 16_384;
+/// Entities that made requests lately, by their ids, each good while every record that it was made of is the
+/// very same. Some 20,000 fit that have an alias and a group.
+pub type WhoCache = Derived<Arc<Who>, { 64 << 20 }>;
+
+/// Of an entity or an alias: ids, name, and places in maps.
+const RECORD_BYTES: usize = 1024;
+
+/// Likewise, without its record, which its members share.
+const GROUP_BYTES: usize = 512;

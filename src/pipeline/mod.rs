@@ -282,6 +282,12 @@ impl Pipeline {
         Err(Error::Conflict)
     }
 
+    /// Drops compiled policies and entities that no request has needed since the last call. Blocks.
+    pub fn sweep_caches(&self) {
+        self.acls.sweep();
+        self.identities.sweep();
+    }
+
     /// Drops what is kept in memory: when leadership ends, and on seal.
     pub fn forget(&self) {
         self.router.close_all();

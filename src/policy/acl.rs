@@ -1,6 +1,7 @@
 //! What a token's policies allow together.
 
 mod index;
+mod layers;
 mod parameters;
 mod spelling;
 #[cfg(test)]
@@ -28,9 +29,13 @@ use crate::request::{Identity, Operation, Params};
 pub struct Acl {
     root: bool,
     rules: Index<Rule>,
+    /// Further rules, which entities share. None has the pattern of one in `rules`, in whatever case.
+    common: Option<Arc<Self>>,
+    /// Of [`Self::common`]: the policies that have rules with templates, with those alone.
+    templates: Vec<Policy>,
     valid_until: Option<Timestamp>,
     /// Made when a route first needs it; `None` where no pattern has a capital.
-    lower_case: OnceLock<Option<Box<Self>>>,
+    lower_case: OnceLock<Option<Arc<Self>>>,
 }
 
 /// Whether the path asks for `sudo` on top.
@@ -303,8 +308,8 @@ impl Acl {
         let grants = |rule: &Rule| rule.permissions.capabilities.grants_any();
         self.deciding(&mount, Capability::List).is_some_and(grants)
             // A rule for the mount's path alone may hide one that holds below it.
-            || self.rules.find_wild(&mount).is_some_and(grants)
-            || self.rules.any_below(&mount, grants)
+            || self.find_wild(&mount).is_some_and(grants)
+            || self.layers().any(|rules| rules.any_below(&mount, grants))
     }
 
     /// The names right below a directory that rules spell out, whatever they grant: no secret to
@@ -324,7 +329,10 @@ impl Acl {
             let is_whole = segments.next().is_some() || !shape.is_prefix();
             is_whole.then(|| name.to_owned())
         };
-        self.rules.iter().filter_map(|(shape, text, _)| name(shape, text)).collect()
+        self.layers()
+            .flat_map(Index::iter)
+            .filter_map(|(shape, text, _)| name(shape, text))
+            .collect()
     }
 
     /// As `sys/internal/ui/resultant-acl` has it: paths of exact rules, and of the others, where
@@ -335,7 +343,7 @@ impl Acl {
             return resultant;
         }
         let (mut exact, mut glob) = (Map::new(), Map::new());
-        for (shape, text, rule) in self.rules.iter() {
+        for (shape, text, rule) in self.layers().flat_map(Index::iter) {
             let rules = Value::Object(resultant_rule(&rule.permissions));
             match shape {
                 Shape::Exact => exact.insert(text.to_owned(), rules),
@@ -352,11 +360,10 @@ impl Acl {
         let path = path.trim_start_matches('/');
         let listing = matches!(needed, Capability::List | Capability::Scan);
         let bare = path.strip_suffix('/').filter(|_| listing);
-        self.rules
-            .find_exact(path)
-            .or_else(|| self.rules.find_exact(bare?))
-            .or_else(|| self.rules.find_wild(path))
-            .or_else(|| self.rules.find_wild(bare?))
+        self.find_exact(path)
+            .or_else(|| self.find_exact(bare?))
+            .or_else(|| self.find_wild(path))
+            .or_else(|| self.find_wild(bare?))
     }
 }
 

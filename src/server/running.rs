@@ -112,7 +112,7 @@ impl Running {
         tasks.spawn("restores", watch_restores(node.control.clone(), node.pipeline.clone()));
         tasks.spawn("schedules", run_schedules(node.control.clone(), node.pipeline.clone()));
         tasks.spawn("usage", count_usage(node.control.clone(), node.pipeline.clone()));
-        tasks.spawn("cache", sweep_caches(node.control.clone()));
+        tasks.spawn("cache", sweep_caches(node.control.clone(), node.pipeline.clone()));
         tasks.spawn("wiping", wipe_while_sealed(node.service.clone()));
         tasks.spawn("cors", watch_cors(node.control.clone(), cors));
         entrance.open(node.service.clone());

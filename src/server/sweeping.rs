@@ -4,25 +4,30 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use super::control::Control;
-use crate::barrier::{Barrier, Pasts};
+use crate::barrier::Pasts;
 use crate::clock::Timestamp;
+use crate::pipeline::Pipeline;
 
 /// Runs until dropped.
-pub(super) async fn sweep_caches(control: Arc<Control>) {
-    sweep_every(PAUSE, &control.barrier, &control.past, || control.now()).await;
+pub(super) async fn sweep_caches(control: Arc<Control>, pipeline: Arc<Pipeline>) {
+    let caches = move || {
+        pipeline.barrier.sweep_cache();
+        pipeline.sweep_caches();
+    };
+    sweep_every(PAUSE, caches, &control.past, || control.now()).await;
 }
 
 async fn sweep_every(
     pause: Duration,
-    barrier: &Arc<Barrier>,
+    caches: impl Fn() + Clone + Send + 'static,
     past: &Arc<Pasts>,
     now: impl Fn() -> Timestamp,
 ) {
     loop {
         tokio::time::sleep(pause).await;
-        let (barrier, past, now) = (barrier.clone(), past.clone(), now());
+        let (caches, past, now) = (caches.clone(), past.clone(), now());
         let sweep = move || {
-            barrier.sweep_cache();
+            caches();
             past.sweep(now);
         };
         // It fails only with its runtime.

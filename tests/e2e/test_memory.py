@@ -47,6 +47,25 @@ class Memory(Case):
         wait_for("reads to take memory", has_grown, seconds=120)
         wait_for("the memory of reads to go back", lambda: megabytes(node) < before + 8, seconds=90)
 
+    def test_a_node_lets_go_of_compiled_policies_that_are_needed_no_more(self):
+        cluster = Cluster(tempfile.mkdtemp(dir=self.folder), count=1)
+        self.addCleanup(cluster.stop)
+        node = cluster.start().active()
+        rule = 'path "%s" { capabilities = ["read"] }\n'
+        large = "".join(rule % f"{number:03000}" for number in range(200))
+        self.expect(node.write("sys/policies/acl/large", {"policy": large}), 204)
+        before, numbers = megabytes(node), itertools.count()
+
+        def has_grown():
+            name = f"small-{next(numbers)}"
+            self.expect(node.write(f"sys/policies/acl/{name}", {"policy": rule % name}), 204)
+            made = self.expect(node.write("auth/token/create", {"policies": ["large", name]}), 200)
+            self.expect(node.read("auth/token/lookup-self", token=made.json()["auth"]["client_token"]), 200)
+            return megabytes(node) > before + 60
+
+        wait_for("sets of policies to take memory", has_grown, seconds=120)
+        wait_for("that memory to go back", lambda: megabytes(node) < before + 25, seconds=90)
+
     def test_workers_that_sleep_give_back_what_a_burst_has_taken(self):
         cluster = Cluster(tempfile.mkdtemp(dir=self.folder), count=1)
         cluster.env = {"TOKIO_WORKER_THREADS": str(WORKERS)}

@@ -9,6 +9,7 @@ use std::path::{Path, PathBuf};
 const LAYERS: &[(&str, &[&str])] = &[
     ("allocator", &[]),
     ("clock", &[]),
+    ("derived", &[]),
     ("duration", &[]),
     ("hcl", &[]),
     ("network", &[]),
@@ -93,7 +94,7 @@ const LAYERS: &[(&str, &[&str])] = &[
         "framework",
         &["clock", "duration", "expiry", "log", "mount", "request", "rng", "secret", "txn"],
     ),
-    ("policy_store", &["clock", "policy", "request", "telemetry", "text", "txn"]),
+    ("policy_store", &["clock", "derived", "policy", "request", "telemetry", "text", "txn"]),
     ("raft", &["clock", "log", "proto", "record", "store", "telemetry", "threads"]),
     (
         "cluster",
@@ -135,7 +136,18 @@ const LAYERS: &[(&str, &[&str])] = &[
     ),
     (
         "identity",
-        &["clock", "crypto", "job", "namespace", "policy", "request", "rng", "text", "txn"],
+        &[
+            "clock",
+            "derived",
+            "crypto",
+            "job",
+            "namespace",
+            "policy",
+            "request",
+            "rng",
+            "text",
+            "txn",
+        ],
     ),
     (
         "auth",

@@ -27,6 +27,20 @@ impl<T> Default for Index<T> {
 }
 
 impl<T> Index<T> {
+    pub(super) fn contains(&self, shape: Shape, text: &str) -> bool {
+        let map = match shape {
+            Shape::Exact => &self.exact,
+            Shape::Prefix => &self.prefix,
+            Shape::Segments => &self.segments,
+            Shape::SegmentsPrefix => &self.segments_prefix,
+        };
+        map.contains_key(text)
+    }
+
+    pub(super) fn has_wild(&self) -> bool {
+        !(self.prefix.is_empty() && self.segments.is_empty() && self.segments_prefix.is_empty())
+    }
+
     pub(super) fn get_mut(&mut self, pattern: &Pattern) -> Option<&mut T> {
         self.map_mut(pattern.shape).get_mut(&pattern.text)
     }
@@ -52,14 +66,14 @@ impl<T> Index<T> {
     }
 
     /// The greatest in rank of all patterns with wildcards that match.
-    pub(super) fn find_wild(&self, path: &str) -> Option<&T> {
+    pub(super) fn find_wild(&self, path: &str) -> Option<(Rank<'_>, &T)> {
         let mut best = Best(None);
         best.offer(Shape::Prefix, longest_prefix(&self.prefix, path));
         // Most policies have a few patterns with `+`, and most paths are far from them.
         let first = path.split('/').next().unwrap_or_default();
         let is_near = |start| self.has_segments_below(start);
         if !is_near(first) && !is_near("+") && self.segments_prefix.is_empty() {
-            return best.0.map(|(_, value)| value);
+            return best.0;
         }
         self.walk(path, |stems, segment, last| {
             for stem in stems {
@@ -75,7 +89,7 @@ impl<T> Index<T> {
                 }
             }
         });
-        best.0.map(|(_, value)| value)
+        best.0
     }
 
     /// Whether the test holds for some pattern that matches a path below `folder`, which ends in

@@ -1,5 +1,6 @@
 //! A route may take several paths for one. None of them gets round a rule for another.
 
+use std::sync::Arc;
 use std::time::Duration;
 
 use super::{Access, Acl, Pattern, Refusal, Verdict};
@@ -44,20 +45,33 @@ impl Acl {
     }
 
     /// Rules have capitals too, as those of a template do.
-    fn in_lower_case(&self) -> &Self {
+    pub(super) fn in_lower_case(&self) -> &Self {
+        self.lowered().map_or(self, Arc::as_ref)
+    }
+
+    /// `None` where that changes nothing.
+    fn lowered(&self) -> Option<&Arc<Self>> {
         let lower = self.lower_case.get_or_init(|| {
-            self.rules.iter().find(|(_, text, _)| lower_case(text) != *text)?;
-            let mut lower = Box::<Self>::default();
+            if !self.has_capitals() {
+                return None;
+            }
+            let common = self.common.as_ref().map(|common| common.lowered().unwrap_or(common));
+            let mut lower = Self { common: common.cloned(), ..Self::default() };
             for (shape, text, rule) in self.rules.iter() {
                 lower.insert(Pattern { shape, text: lower_case(text) }, rule.clone());
             }
-            Some(lower)
+            Some(Arc::new(lower))
         });
-        lower.as_deref().unwrap_or(self)
+        lower.as_ref()
+    }
+
+    pub(super) fn has_capitals(&self) -> bool {
+        self.common.as_ref().is_some_and(|common| common.lowered().is_some())
+            || self.rules.iter().any(|(_, text, _)| lower_case(text) != text)
     }
 }
 
 /// A sigma has a form of its own at the end of a word, which the end of a pattern need not be.
-fn lower_case(text: &str) -> String {
+pub(super) fn lower_case(text: &str) -> String {
     text.to_lowercase().replace('ς', "σ")
 }

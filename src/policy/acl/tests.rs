@@ -1,4 +1,5 @@
 mod choice;
+mod layers;
 mod model;
 
 use std::time::Duration;

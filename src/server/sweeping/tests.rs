@@ -13,7 +13,6 @@ async fn a_loaded_snapshot_that_nobody_asks_for_goes_when_its_time_is_over() {
     let facts = PastFacts { id: "a".to_owned(), cluster: "b".to_owned(), loaded, expires };
     let pasts = Arc::new(Pasts::default());
     pasts.load(Past::new(facts, keyring, Arc::new(MemoryState::default()), Box::new(())));
-    let barrier = Arc::new(Barrier::new(Arc::new(SystemRng)));
 
     // Before each sweep: whether the keys are there. Each comes a millisecond after the last.
     let (looks, mut seen) = watch::channel(Vec::new());
@@ -22,7 +21,7 @@ async fn a_loaded_snapshot_that_nobody_asks_for_goes_when_its_time_is_over() {
         Timestamp(looks.borrow().len() as u64)
     };
     tokio::select! {
-        () = sweep_every(Duration::ZERO, &barrier, &pasts, now) => {}
+        () = sweep_every(Duration::ZERO, || (), &pasts, now) => {}
         _ = seen.wait_for(|looks| looks.len() >= 4) => {}
     }
     assert_eq!(looks.borrow()[..4], [true, true, true, false]);

@@ -1,0 +1,99 @@
+//! An entity's ACL is what its templates give, over the rules that all with the same policies share. Even `default`
+//! has templates: each entity would else have a copy of every rule.
+//!
+//! **Invariant:** no pattern is in both layers, so that no rules have to be merged across them.
+
+use std::sync::Arc;
+
+use serde_json::Value;
+
+use super::spelling::lower_case;
+use super::{Acl, Index, Permissions, Policy, Rule};
+use crate::clock::Timestamp;
+use crate::request::Identity;
+
+impl Acl {
+    /// As [`Self::compile`] without an identity, and ready for [`Self::of_entity`].
+    pub fn common(policies: &[Policy], now: Timestamp) -> Self {
+        let templates = policies.iter().filter(|policy| policy.templated).map(|policy| Policy {
+            name: policy.name.clone(),
+            namespace: policy.namespace.clone(),
+            text: String::new(),
+            rules: policy.rules.iter().filter(|rules| rules.is_templated()).cloned().collect(),
+            templated: true,
+            template_limits: policy.template_limits,
+            warnings: Vec::new(),
+        });
+        Self { templates: templates.collect(), ..Self::compile(policies, None, now) }
+    }
+
+    /// Whether [`Self::of_entity`] may add anything.
+    pub fn has_templates(&self) -> bool {
+        !self.templates.is_empty()
+    }
+
+    /// Decides as [`Self::compile`] with this identity would. `None` where a template gives a pattern that
+    /// is here already: take that then.
+    pub fn of_entity(self: &Arc<Self>, identity: &Identity, now: Timestamp) -> Option<Self> {
+        let own = Self::compile(&self.templates, Some(identity), now);
+        let shared = &self.in_lower_case().rules;
+        let meets =
+            own.rules.iter().any(|(shape, text, _)| shared.contains(shape, &lower_case(text)));
+        (!meets).then(|| Self { common: Some(self.clone()), valid_until: self.valid_until, ..own })
+    }
+
+    /// In memory, roughly: with a copy in lower case that it may come to need, and without the shared layer.
+    pub fn bytes(&self) -> usize {
+        let rules = self.rules.iter().map(|(_, text, rule)| {
+            rule_bytes(text, &rule.permissions) + size_of_val(rule.sources.as_slice())
+        });
+        let templates = self.templates.iter().flat_map(|policy| &policy.rules);
+        let templates = templates.map(|rules| rule_bytes(&rules.path, &rules.permissions));
+        let copies = if self.has_capitals() { 2 } else { 1 };
+        copies * (ACL_BYTES + rules.sum::<usize>()) + templates.sum::<usize>()
+    }
+
+    pub(super) fn layers(&self) -> impl Iterator<Item = &Index<Rule>> {
+        self.common.iter().map(|common| &common.rules).chain([&self.rules])
+    }
+
+    pub(super) fn find_exact(&self, path: &str) -> Option<&Rule> {
+        self.rules.find_exact(path).or_else(|| self.common.as_ref()?.rules.find_exact(path))
+    }
+
+    pub(super) fn find_wild(&self, path: &str) -> Option<&Rule> {
+        let own = if self.rules.has_wild() { self.rules.find_wild(path) } else { None };
+        match (own, self.common.as_ref().and_then(|common| common.rules.find_wild(path))) {
+            (Some(own), Some(shared)) if shared.0 > own.0 => Some(shared.1),
+            (own, shared) => Some(own.or(shared)?.1),
+        }
+    }
+}
+
+fn rule_bytes(pattern: &str, permissions: &Permissions) -> usize {
+    let parameters = permissions.allowed_parameters.iter().chain(&permissions.denied_parameters);
+    let parameters = parameters.map(|(name, values)| {
+        MEMBER_BYTES + name.len() + values.iter().map(value_bytes).sum::<usize>()
+    });
+    let names = permissions.required_parameters.iter().chain(&permissions.mfa_methods);
+    let names = names.map(|name| size_of::<String>() + name.len());
+    MEMBER_BYTES + 2 * pattern.len() + parameters.chain(names).sum::<usize>()
+}
+
+fn value_bytes(value: &Value) -> usize {
+    let within = match value {
+        Value::Null | Value::Bool(_) | Value::Number(_) => 0,
+        Value::String(text) => text.len(),
+        Value::Array(values) => values.iter().map(value_bytes).sum(),
+        Value::Object(members) => {
+            members.iter().map(|(name, value)| MEMBER_BYTES + name.len() + value_bytes(value)).sum()
+        }
+    };
+    size_of::<Value>() + within
+}
+
+/// Beside its rules: a map takes room for eleven at once.
+const ACL_BYTES: usize = 2048;
+
+/// Of a member of a map, beside its texts.
+const MEMBER_BYTES: usize = 512;
