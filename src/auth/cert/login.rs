@@ -88,32 +88,48 @@ fn recognized(
             "client certificate must be supplied: connect over TLS, and show one there",
         )
     })?;
+    let is_small = client.len() <= UNVERIFIED_BYTES_MAX;
     let client = Presented::of(client);
     let client = client.ok_or_else(|| Error::bad_request("the certificate cannot be read"))?;
+    let names = [&client.dns_names, &client.emails, &client.uris, &client.organizational_units];
+    let is_small = is_small && names.into_iter().flatten().count() <= UNVERIFIED_NAMES_MAX;
     let roles = roles(call, name)?;
     let trusted = roles.iter().flat_map(|(_, role)| role.trusted.serials());
     let mut serials: BTreeSet<String> = trusted.map(str::to_owned).collect();
     serials.extend(chain.iter().filter_map(|der| Presented::of(der)).map(|one| one.serial));
     let revoked = revoked::among(call, &serials)?;
     let is_revoked = |serial: &str| revoked.contains(serial);
-    let mut refusal = UNKNOWN.to_owned();
+    let unverified = |reason| format!("failed to verify client's certificate: {reason}");
+    let (mut refusal, mut passed_over) = (UNKNOWN.to_owned(), Vec::new());
     for (name, role) in roles {
-        match role.trusted.vouch(chain, &is_revoked, call.now) {
-            Err(Refusal::Unknown) => {}
-            Err(Refusal::Bad(reason)) => {
-                refusal = format!("failed to verify client's certificate: {reason}");
-            }
-            Ok(_) if !role.allows(&client) => REFUSED.clone_into(&mut refusal),
+        // Names first: many roles trust one authority, and would each check its signature.
+        if is_small && !role.allows(&client) {
+            passed_over.push(role);
+            continue;
+        }
+        refusal = match role.trusted.vouch(chain, &is_revoked, call.now) {
+            Err(Refusal::Unknown) => continue,
+            Err(Refusal::Bad(reason)) => unverified(reason),
+            Ok(_) if !role.allows(&client) => REFUSED.to_owned(),
             Ok(issuer) => {
                 match ocsp::check(call, config.ocsp_cache_size, &role, &client, issuer.as_ref()) {
                     Ok(()) => return Ok((name, role, client)),
-                    Err(Error::BadRequest(reason)) => refusal = format!("{REFUSED}: {reason}"),
+                    Err(Error::BadRequest(reason)) => format!("{REFUSED}: {reason}"),
                     Err(other) => return Err(other),
                 }
             }
-        }
+        };
+        passed_over.clear();
     }
-    Err(Error::BadRequest(refusal))
+    // The last role that knows the chain says why.
+    let later = passed_over.iter().rev().find_map(|role| {
+        match role.trusted.vouch(chain, &is_revoked, call.now) {
+            Err(Refusal::Unknown) => None,
+            Err(Refusal::Bad(reason)) => Some(unverified(reason)),
+            Ok(_) => Some(REFUSED.to_owned()),
+        }
+    });
+    Err(Error::BadRequest(later.unwrap_or(refusal)))
 }
 
 /// As in Vault, those first that trust one certificate alone.
@@ -163,6 +179,10 @@ pub(super) async fn renew(
 
 /// What a token's metadata calls the role.
 const ROLE: &str = "cert_name";
+
+/// The names in a larger certificate, which anybody can make up, cost more to compare than a signature to check.
+const UNVERIFIED_BYTES_MAX: usize = 4096;
+const UNVERIFIED_NAMES_MAX: usize = 32;
 
 const UNKNOWN: &str = "invalid certificate or no client certificate supplied";
 
