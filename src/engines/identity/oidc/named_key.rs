@@ -1,6 +1,6 @@
 //! Keys that sign tokens, by name: one that signs, one that will, and those that still verify.
 
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 
 use base64::Engine as _;
 use base64::engine::general_purpose::{STANDARD, URL_SAFE_NO_PAD};
@@ -35,6 +35,9 @@ pub(super) struct KeyPair {
     pub(super) public: PublicKey,
     /// Base64. The record is sealed as a whole.
     pkcs8: String,
+    /// To read and check a key of RSA costs as much as to sign with it. Clones share it.
+    #[serde(skip)]
+    parsed: Arc<OnceLock<SigningKey>>,
 }
 
 /// A key as others see it.
@@ -165,16 +168,19 @@ impl KeyPair {
             algorithm: algorithm.name().into(),
             numbers: numbers(algorithm, &key.public().map_err(Error::internal)?),
         };
-        Ok(Self { public, pkcs8: STANDARD.encode(pkcs8.expose()) })
+        Ok(Self { public, pkcs8: STANDARD.encode(pkcs8.expose()), parsed: Arc::default() })
     }
 
     pub(super) fn sign(&self, message: &[u8]) -> Result<Vec<u8>, Error> {
+        if let Some(key) = self.parsed.get() {
+            return key.sign(message).map_err(Error::internal);
+        }
         let algorithm = SigningAlgorithm::parse(&self.public.algorithm)
             .ok_or_else(|| Error::internal("a key's algorithm is not known to this program"))?;
         let pkcs8 =
             crate::secret::Secret::new(STANDARD.decode(&self.pkcs8).map_err(Error::internal)?);
         let key = SigningKey::from_pkcs8(algorithm, pkcs8.expose()).map_err(Error::internal)?;
-        key.sign(message).map_err(Error::internal)
+        self.parsed.get_or_init(|| key).sign(message).map_err(Error::internal)
     }
 }
 
