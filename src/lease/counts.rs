@@ -5,7 +5,7 @@ use super::{LeaseStore, State};
 use crate::request::Error;
 use crate::txn::Scope;
 
-/// How many leases there are, tokens among them, by their mount's accessor: for quotas and
+/// How many leases there are, tokens among them, by their mount's accessor: for
 /// gauges. In memory on the active node, and nowhere else. A walk after a takeover fills it, and
 /// repeats itself, so that what is between two walks cannot add up: the store knows of each
 /// directory how many records it has, so a walk costs a look-up for each mount, however many

@@ -92,8 +92,8 @@ impl Revoker {
         let mut next_walk = Instant::now();
         loop {
             if next_walk <= Instant::now() {
-                count(pipeline).await;
-                next_walk = Instant::now() + PAUSE;
+                let namespaces = count(pipeline).await;
+                next_walk = Instant::now() + pause_of_count(namespaces);
             }
             if !pipeline.barrier.is_sealed() {
                 // What cannot be read now is read at the next turn.
@@ -143,10 +143,14 @@ impl Revoker {
     }
 }
 
-async fn count(pipeline: &Pipeline) {
+/// Tells in how many namespaces.
+async fn count(pipeline: &Pipeline) -> usize {
+    let mut namespaces = 0;
     let walked = pipeline.internal(|txn| {
         let mut walked = Walked::default();
-        for place in pipeline.namespaces.all(txn)?.iter() {
+        let places = pipeline.namespaces.all(txn)?;
+        namespaces = places.len();
+        for place in places.iter() {
             txn.enter(place);
             walked.add(&mut txn.core())?;
         }
@@ -156,6 +160,13 @@ async fn count(pipeline: &Pipeline) {
         Ok(walked) => pipeline.leases.counts.set(walked),
         Err(error) => tracing::debug!(error = error.case(), "leases are counted at the next turn"),
     }
+    namespaces
+}
+
+/// Gauges alone wait for it, and scrapes come hardly more often than the longest.
+fn pause_of_count(namespaces: usize) -> Duration {
+    let turns = u32::try_from(namespaces.div_ceil(NAMESPACES_OF_TURN)).unwrap_or(u32::MAX);
+    PAUSE * turns.clamp(1, TURNS_OF_COUNT_MAX)
 }
 
 /// The mounts with leases to end, or acts that may be left.
@@ -228,6 +239,11 @@ async fn of_mount(
 
 /// How soon a lease that is to be ended is.
 const PAUSE: Duration = Duration::from_millis(500);
+
+/// For each so many, leases are counted one [`PAUSE`] later.
+const NAMESPACES_OF_TURN: usize = 64;
+
+const TURNS_OF_COUNT_MAX: u32 = 20;
 
 /// At work at the same time.
 const MOUNTS_MAX: usize = 64;
