@@ -123,10 +123,10 @@ fn asker(
     load: &Load,
     client: usize,
 ) -> Asker {
-    let ask = load.work.ask;
+    let (ask, need) = (load.work.ask, load.work.need);
     let make = move |number| {
         let (method, path, body) = ask(&prepared, client, number);
-        address.request(method, &path, &prepared.token, body)
+        address.request(method, &path, prepared.token_for(need), body)
     };
     Asker::Http { sender, make: Box::new(make) }
 }

@@ -28,6 +28,8 @@ pub(crate) enum Need {
     Keys,
     Authority,
     Entity,
+    /// Each request is of another one.
+    Entities,
     Lease,
     Database,
 }
@@ -37,6 +39,7 @@ pub(crate) const WORKS: &[Work] = &[
     Work { name: "kv-write", need: Need::Secrets, ask: write },
     Work { name: "kv-read", need: Need::Secrets, ask: read },
     Work { name: "kv-read-any", need: Need::Secrets, ask: read_any },
+    Work { name: "kv-read-entities", need: Need::Entities, ask: read },
     Work {
         name: "kv-mixed",
         need: Need::Secrets,
@@ -168,9 +171,11 @@ fn read_any(prepared: &Prepared, client: usize, number: usize) -> (Method, Strin
 pub(crate) struct Prepared {
     /// Of a policy of its own, as applications have.
     pub(crate) token: Arc<str>,
+    /// A token of each.
+    entities: Arc<[String]>,
     /// Secrets that [`growth`] has made.
     pub(crate) filled: usize,
-    /// How many of them were asked for, by all clients in all rounds.
+    /// How many of these or of the entities have had their turn, by all clients in all rounds.
     turn: Arc<AtomicUsize>,
     secret: Bytes,
     child: Bytes,
@@ -224,6 +229,9 @@ impl Prepared {
         if options.needs(Need::Entity) {
             entity(cluster).await;
         }
+        if options.needs(Need::Entities) {
+            prepared.entities = entities(cluster).await.into();
+        }
         if options.needs(Need::Authority) || options.needs(Need::Lease) {
             prepared.certificate = authority(cluster).await;
         }
@@ -234,6 +242,13 @@ impl Prepared {
             connect(cluster, database).await;
         }
         prepared
+    }
+
+    pub(crate) fn token_for(&self, need: Need) -> &str {
+        match need {
+            Need::Entities => &self.entities[self.turn.fetch_add(1, Ordering::Relaxed) % ENTITIES],
+            _ => &self.token,
+        }
     }
 
     async fn keys(&mut self, cluster: &Cluster) {
@@ -291,6 +306,21 @@ async fn entity(cluster: &Cluster) {
     cluster.write("identity/entity-alias", &alias).await;
 }
 
+/// Their tokens, with `default` and a policy of a rule for each secret that is read.
+async fn entities(cluster: &Cluster) -> Vec<String> {
+    let rule = |number| format!("path \"{}\" {{ capabilities = [\"read\"] }}\n", secret(number).0);
+    let policy: String = (0..SECRETS).map(rule).collect();
+    cluster.write("sys/policies/acl/entities", &json!({ "policy": policy })).await;
+    cluster.write("auth/token/roles/entities", &json!({ "allowed_entity_aliases": "*" })).await;
+    let mut tokens = Vec::new();
+    for number in 0..ENTITIES {
+        let wanted = json!({ "entity_alias": format!("app-{number}"), "policies": ["entities"] });
+        let made = cluster.write("auth/token/create/entities", &wanted).await;
+        tokens.push(made["auth"]["client_token"].as_str().unwrap().to_owned());
+    }
+    tokens
+}
+
 async fn connect(cluster: &Cluster, database: &Postgres) {
     cluster.write("sys/mounts/database", &json!({ "type": "database" })).await;
     // In words, as OpenBao takes no URL with a folder.
@@ -319,6 +349,9 @@ fn secret(number: usize) -> (String, Value) {
 
 /// Those that are read.
 const SECRETS: usize = 100;
+
+/// Those that read.
+const ENTITIES: usize = 5000;
 
 /// Those that are listed.
 const NAMES: usize = 10_000;
