@@ -92,6 +92,9 @@ impl Bucket {
             let chunk = chunk.map_err(|error| refused(&error))?;
             hash.update(&chunk);
             bytes = bytes.saturating_add(chunk.len() as u64);
+            if bytes > written.bytes {
+                break;
+            }
         }
         if bytes != written.bytes || hash.finalize() != sent {
             let text = "what the bucket holds is not what was sent";
