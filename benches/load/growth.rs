@@ -36,6 +36,10 @@ pub(crate) async fn measure(targets: &mut Vec<Target>, growth: &Growth, options:
         for target in targets.iter_mut().filter(|target| there == 0 || target.name() != SMALL) {
             if let Target::Vault(cluster, prepared) = target {
                 let taken = fill(cluster, there, *size, one).await;
+                if growth.of == "mounts" {
+                    // One takes its memory only when it is first asked.
+                    fill(cluster, there, *size, secret_of_mount).await;
+                }
                 prepared.filled = if growth.of == "secrets" { *size } else { 0 };
                 // Not once all are filled: the first would have rested for as long as the others take.
                 target.print_memory();
@@ -124,6 +128,10 @@ fn lease(_: usize) -> (String, Value) {
 
 fn mount(number: usize) -> (String, Value) {
     (format!("sys/mounts/fill-{number}"), json!({ "type": "kv" }))
+}
+
+fn secret_of_mount(number: usize) -> (String, Value) {
+    (format!("fill-{number}/secret"), json!({ "user": "app" }))
 }
 
 fn policy(number: usize) -> (String, Value) {

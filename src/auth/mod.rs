@@ -16,23 +16,21 @@ pub mod userpass;
 
 use std::sync::Arc;
 
-use crate::framework::{Kind, Mount, Overlap};
+use crate::framework::{Kind, Mount, Overlap, mount_of};
 use crate::mount::MountEntry;
 
 /// Sorted. Tokens are built in.
 pub const ALL: &[Kind] = &[
-    Kind::new("approle", |_| Ok(approle::engine()?.mount(()).into()))
+    Kind::new("approle", |_| mount_of(approle::engine))
         .timer(approle::TIMER)
         .steps(approle::tidy_step)
         .locks_out(),
-    Kind::new("cert", |_| Ok(cert::engine()?.mount(cert::State::default()).into())),
-    Kind::new("jwt", |_| Ok(jwt::engine()?.mount(jwt::State::default()).into())),
-    Kind::new("kubernetes", |_| {
-        Ok(kubernetes::engine()?.mount(kubernetes::State::default()).into())
-    }),
-    Kind::new("oidc", |_| Ok(jwt::engine()?.mount(jwt::State::default()).into())),
-    Kind::new("token", |_| Ok(token::engine()?.mount(()).into())).built_in(),
-    Kind::new("userpass", |_| Ok(userpass::engine()?.mount(()).into())).locks_out(),
+    Kind::new("cert", |_| mount_of(cert::engine)),
+    Kind::new("jwt", |_| mount_of(jwt::engine)),
+    Kind::new("kubernetes", |_| mount_of(kubernetes::engine)),
+    Kind::new("oidc", |_| mount_of(jwt::engine)),
+    Kind::new("token", |_| mount_of(token::engine)).built_in(),
+    Kind::new("userpass", |_| mount_of(userpass::engine)).locks_out(),
 ];
 
 /// The kinds that can be enabled, sorted.

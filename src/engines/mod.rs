@@ -11,19 +11,17 @@ pub mod transit;
 
 use std::sync::Arc;
 
-use crate::framework::{Kind, Mount, Overlap};
+use crate::framework::{Kind, Mount, Overlap, mount_of};
 use crate::mount::MountEntry;
 
 /// Sorted. Cubbyhole and identity are built in.
 pub const ALL: &[Kind] = &[
-    Kind::new("cubbyhole", |_| Ok(cubbyhole::engine()?.mount(()).into())).built_in(),
-    Kind::new("database", |_| Ok(database::engine()?.mount(database::State::default()).into()))
-        .timer(database::TIMER),
-    Kind::new("identity", |_| Ok(identity::engine()?.mount(identity::State::default()).into()))
-        .built_in(),
-    Kind::new("kv", |entry| Ok(kv::engine(entry)?.mount(()).into())).timer(kv::TIMER),
-    Kind::new("pki", |_| Ok(pki::engine()?.mount(()).into())),
-    Kind::new("transit", |_| Ok(transit::engine()?.mount(()).into())),
+    Kind::new("cubbyhole", |_| mount_of(cubbyhole::engine)).built_in(),
+    Kind::new("database", |_| mount_of(database::engine)).timer(database::TIMER),
+    Kind::new("identity", |_| mount_of(identity::engine)).built_in(),
+    Kind::new("kv", kv::open).timer(kv::TIMER),
+    Kind::new("pki", |_| mount_of(pki::engine)),
+    Kind::new("transit", |_| mount_of(transit::engine)),
 ];
 
 /// The kinds that can be mounted, sorted.

@@ -1,3 +1,5 @@
+use std::sync::Arc;
+
 use super::facts::RouteFacts;
 use super::handler::Call;
 use super::help;
@@ -54,7 +56,7 @@ impl<S: Send + Sync + 'static> Engine<S> {
     }
 
     pub fn mount(self, state: S) -> Box<dyn Mount> {
-        Box::new(Open { engine: self, state })
+        Box::new(Open { engine: Arc::new(self), state })
     }
 
     pub fn name(&self) -> &'static str {
@@ -156,7 +158,7 @@ pub trait Mount: LeaseHooks + Send + Sync {
 }
 
 pub(super) struct Open<S> {
-    pub(super) engine: Engine<S>,
+    pub(super) engine: Arc<Engine<S>>,
     pub(super) state: S,
 }
 

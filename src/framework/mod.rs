@@ -10,6 +10,7 @@ mod inputs;
 mod kind;
 mod lease;
 mod route;
+mod shared;
 mod template;
 mod ttl;
 
@@ -23,5 +24,6 @@ pub use lease::{
     Begun, Intent, LeaseHooks, Leased, Login, LoginTerms, Renewal, SecretFacts, SecretKind,
 };
 pub use route::{Access, Needs, Route};
+pub use shared::mount_of;
 pub use template::{Overlap, Template};
 pub use ttl::{Granted, TtlLimits, TtlTerms, duration_text};

@@ -15,9 +15,11 @@ pub mod v2;
 pub use carried::{Carried, Data};
 pub use v2::{Rotation, new_values, rotate, rotation_of, set_rotation};
 
+use std::sync::Arc;
+
 use crate::clock::Timestamp;
 use crate::expiry::{Expiry, Filing, Outcome};
-use crate::framework::{Engine, Overlap, Timer};
+use crate::framework::{Mount, Overlap, Timer, mount_of};
 use crate::mount::MountEntry;
 use crate::request::Error;
 use crate::rng::Rng;
@@ -32,8 +34,8 @@ pub fn is_versioned(entry: &MountEntry) -> bool {
 
 /// # Errors
 /// Where two routes match the same paths.
-pub fn engine(entry: &MountEntry) -> Result<Engine, Overlap> {
-    if is_versioned(entry) { v2::engine() } else { v1::engine() }
+pub fn open(entry: &MountEntry) -> Result<Arc<dyn Mount>, Overlap> {
+    if is_versioned(entry) { mount_of(v2::engine) } else { mount_of(v1::engine) }
 }
 
 /// The path of a request that lists a directory of a mount, reads a secret's data, or its

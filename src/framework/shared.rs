@@ -1,0 +1,35 @@
+//! Mounts of a kind share one table of routes: with its schemas it takes up to 700 KB.
+
+use std::any::{Any, TypeId};
+use std::collections::BTreeMap;
+use std::sync::{Arc, Mutex, PoisonError};
+
+use super::engine::{Engine, Mount, Open};
+use super::template::Overlap;
+
+/// A mount with a state of its own, of the engine that `make` gives once for the whole process.
+///
+/// # Errors
+/// Those of `make`.
+pub fn mount_of<S, F>(make: F) -> Result<Arc<dyn Mount>, Overlap>
+where
+    S: Default + Send + Sync + 'static,
+    F: FnOnce() -> Result<Engine<S>, Overlap> + 'static,
+{
+    const {
+        assert!(
+            size_of::<F>() == 0,
+            "name a function: only then does its type tell which engine it makes"
+        )
+    };
+    static ENGINES: Mutex<BTreeMap<TypeId, Arc<dyn Any + Send + Sync>>> =
+        Mutex::new(BTreeMap::new());
+    let mut engines = ENGINES.lock().unwrap_or_else(PoisonError::into_inner);
+    let made = engines.get(&TypeId::of::<F>()).and_then(|made| made.clone().downcast().ok());
+    let engine = made.map_or_else(|| make().map(Arc::new), Ok)?;
+    engines.insert(TypeId::of::<F>(), engine.clone());
+    Ok(Arc::new(Open { engine, state: S::default() }))
+}
+
+#[cfg(test)]
+mod tests;
