@@ -159,6 +159,12 @@ pub trait View: Send + Sync {
     /// Where the store cannot be read.
     fn time(&self) -> Result<Timestamp, ViewError>;
 
+    /// Whether much memory is taken by responses of which some should have been forgotten by `time`: only
+    /// entries do that, each for a few. False where it is not known.
+    fn has_overdue_responses(&self, _time: Timestamp) -> bool {
+        false
+    }
+
     /// What tells whether a record has changed, where that is known.
     fn changes(&self) -> Option<&Changes> {
         None

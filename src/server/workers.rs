@@ -60,6 +60,9 @@ pub async fn run_workers(control: Arc<Control>, pipeline: Arc<Pipeline>) {
                         pause = Duration::ZERO;
                     }
                 }
+                if let Err(error) = forget_responses(&control, &pipeline).await {
+                    tracing::debug!(error = error.case(), "old responses wait for the next turn");
+                }
                 control.see_to_restores(&pipeline, &mut mended).await;
                 if let Err(error) = settle_nodes(&control, &pipeline).await {
                     tracing::warn!(error = error.case(), "a node waits for its place");
@@ -321,6 +324,21 @@ async fn keep_identity(pipeline: &Pipeline, place: &str) -> Result<(), Error> {
         }
     }
     outcome
+}
+
+/// After a burst of writes through a proxy, empty entries take their responses out of all nodes' memory.
+async fn forget_responses(control: &Control, pipeline: &Pipeline) -> Result<(), Error> {
+    let empty = |txn: &mut Txn| {
+        txn.demand_entry();
+        Ok(())
+    };
+    for _ in 0..TURN_STEPS_MAX {
+        if !control.consensus.view().has_overdue_responses(control.now()) {
+            break;
+        }
+        pipeline.internal(empty).await?;
+    }
+    Ok(())
 }
 
 /// Nodes that were admitted become voters once they have the log.

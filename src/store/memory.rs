@@ -134,6 +134,10 @@ impl View for MemoryState {
         Ok(self.read().time)
     }
 
+    fn has_overdue_responses(&self, time: Timestamp) -> bool {
+        self.read().requests.has_overdue(time)
+    }
+
     fn changes(&self) -> Option<&Changes> {
         Some(&self.changes)
     }

@@ -105,6 +105,12 @@ impl Requests {
         if has_room { Remembered::New } else { Remembered::NoRoom }
     }
 
+    /// See [`View::has_overdue_responses`].
+    pub(super) fn has_overdue(&self, time: Timestamp) -> bool {
+        self.proxied.bytes > OVERDUE_BYTES_MAX
+            && self.due.first().is_some_and(|(until, _)| after(*until, OVERDUE_AFTER) <= time)
+    }
+
     /// Before an entry is applied, whatever comes of it: `time` is the state's from now on, and
     /// the header tells what its origin needs no more.
     pub(super) fn advance(&mut self, time: Timestamp, header: &Header) -> Lapsed {
@@ -270,6 +276,12 @@ const NUMBERED_WINDOW: Duration = Duration::from_secs(120);
 /// How long a proxy may repeat a request after it first made it; and how far its clock may be
 /// ahead.
 pub const PROXIED_WINDOW: Duration = Duration::from_secs(30);
+
+/// Less is not worth an entry.
+const OVERDUE_BYTES_MAX: usize = 1 << 20;
+
+/// While writes go on, they see to it sooner.
+const OVERDUE_AFTER: Duration = Duration::from_secs(2);
 
 // These bounds decide what an entry does: nodes with other ones would part. A change needs a feature level.
 

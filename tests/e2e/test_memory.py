@@ -5,6 +5,8 @@ import itertools
 import pathlib
 import re
 import tempfile
+import time
+import uuid
 
 from cluster import Cluster
 from harness import Case, wait_for
@@ -65,6 +67,19 @@ class Memory(Case):
 
         wait_for("sets of policies to take memory", has_grown, seconds=120)
         wait_for("that memory to go back", lambda: megabytes(node) < before + 25, seconds=90)
+
+    def test_responses_to_a_proxy_leave_memory_though_no_write_follows(self):
+        cluster = Cluster(tempfile.mkdtemp(dir=self.folder), count=1)
+        self.addCleanup(cluster.stop)
+        node = cluster.start().active()
+        # The response is large, as it names what it has ignored; the record is not.
+        before, body = megabytes(node), {"x" * 500_000: 1}
+
+        for _ in range(100):
+            proxied = {"X-Strongroom-Request-Id": f"{time.time_ns() // 1_000_000}-{uuid.uuid4()}"}
+            self.expect(node.write("auth/token/create", body, headers=proxied), 200)
+        self.assertGreater(megabytes(node), before + 30)
+        wait_for("their memory to go back", lambda: megabytes(node) < before + 25, seconds=120)
 
     def test_workers_that_sleep_give_back_what_a_burst_has_taken(self):
         cluster = Cluster(tempfile.mkdtemp(dir=self.folder), count=1)

@@ -54,6 +54,10 @@ impl View for State {
         self.0.shared.time()
     }
 
+    fn has_overdue_responses(&self, time: Timestamp) -> bool {
+        self.0.shared.read().requests.has_overdue(time)
+    }
+
     fn changes(&self) -> Option<&Changes> {
         self.0.shared.changes()
     }
