@@ -100,12 +100,8 @@ async fn login(call: &mut Call<'_>, input: Login) -> Result<Reply, Error> {
     let account = read(call, &config, &role, jwt.expose())?;
     let selector = role.selector().map_err(Error::internal)?;
     let is_named = role.has_namespace(&account.namespace);
-    if !is_named && selector.is_none() {
-        return Err(Error::Forbidden("namespace not authorized".into()));
-    }
-    if !role.has_name(&account.name) {
-        return Err(Error::Forbidden("service account name not authorized".into()));
-    }
+    role.check_bound(&account.namespace, &account.name)
+        .map_err(|why| Error::Forbidden(why.into()))?;
     let owner = if call.storage.is_of_root_namespace() { Owner::Operator } else { Owner::Tenant };
     let api = || call.state.api(&config, jwt.expose(), owner);
     let status = asked(call.ask("review", || api().review(role.audience.clone()))?)?;
@@ -118,8 +114,8 @@ async fn login(call: &mut Call<'_>, input: Login) -> Result<Reply, Error> {
         }
     }
     let mut metadata = BTreeMap::from([
-        ("service_account_name".to_owned(), account.name.clone()),
-        ("service_account_namespace".to_owned(), account.namespace.clone()),
+        (NAME.to_owned(), account.name.clone()),
+        (NAMESPACE.to_owned(), account.namespace.clone()),
         ("service_account_secret_name".to_owned(), account.secret_name.clone()),
         ("service_account_uid".to_owned(), account.uid.clone()),
     ]);
@@ -224,18 +220,25 @@ fn is_name(name: &str) -> bool {
 /// What a renewal of a token of a role may grant, by the role as it is now.
 ///
 /// # Errors
-/// [`Error::BadRequest`] where the role is gone.
+/// [`Error::BadRequest`] where the role is gone, or binds the service account no more.
 pub(super) async fn renew(
     call: &mut Call<'_>,
     login: framework::Login<IgnoredAny>,
 ) -> Result<LoginTerms, Error> {
-    let name = login.metadata.get(ROLE).map(String::as_str).unwrap_or_default();
+    let held = |key: &str| login.metadata.get(key).map(String::as_str).unwrap_or_default();
+    let name = held(ROLE);
     let role = if name.is_empty() { None } else { Role::get(call, name)? };
+    if let Some(role) = &role {
+        role.check_bound(held(NAMESPACE), held(NAME))
+            .map_err(|why| Error::BadRequest(format!("{why} during renewal")))?;
+    }
     TokenParameters::renewal_by(name, role.as_ref().map(|role| &role.token))
 }
 
-/// What a token's metadata calls the role.
+/// What a token's metadata calls the role and the service account.
 const ROLE: &str = "role";
+const NAME: &str = "service_account_name";
+const NAMESPACE: &str = "service_account_namespace";
 
 /// What annotations begin with that are kept with an alias.
 const ANNOTATION: &str = "vault.hashicorp.com/alias-metadata-";

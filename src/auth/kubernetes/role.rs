@@ -90,12 +90,25 @@ impl Role {
         call.storage.get(&key(name))
     }
 
-    pub(super) fn has_name(&self, name: &str) -> bool {
+    fn has_name(&self, name: &str) -> bool {
         self.bound_service_account_names.iter().any(|pattern| glob(pattern, name))
     }
 
     pub(super) fn has_namespace(&self, namespace: &str) -> bool {
         self.bound_service_account_namespaces.iter().any(|pattern| glob(pattern, namespace))
+    }
+
+    /// As far as can be told without the namespace's labels.
+    ///
+    /// # Errors
+    /// With what is not bound.
+    pub(super) fn check_bound(&self, namespace: &str, name: &str) -> Result<(), &'static str> {
+        if !self.has_namespace(namespace)
+            && self.bound_service_account_namespace_selector.is_empty()
+        {
+            return Err("namespace not authorized");
+        }
+        if self.has_name(name) { Ok(()) } else { Err("service account name not authorized") }
     }
 
     fn change(&mut self, input: Write) -> Result<(), Error> {

@@ -12,6 +12,8 @@ use crate::harness::{Server, data, line};
 use crate::token::lookup;
 
 const REVIEWS: &str = "/apis/authentication.k8s.io/v1/tokenreviews";
+const NAMESPACES: &str = "bound_service_account_namespaces";
+const SELECTOR: &str = "bound_service_account_namespace_selector";
 
 /// As made since Kubernetes 1.21, with others; `null` takes one away.
 fn claims(more: &Value) -> Value {
@@ -60,6 +62,15 @@ fn role(server: &Server, name: &str, more: &Value) {
     });
     role.as_object_mut().unwrap().extend(more.as_object().unwrap().clone());
     server.write(&format!("auth/kubernetes/role/{name}"), &role).unwrap();
+}
+
+/// With a role `r`, and a token that logs in by it.
+fn ready() -> (Site, Server, String) {
+    let site = Site::with_tls();
+    let server = configured(&site, &json!({}));
+    reviews(&site, &good());
+    role(&server, "r", &json!({}));
+    (site, server, Issuer::new("k").sign(&claims(&json!({}))))
 }
 
 fn log_in(server: &Server, role: &str, jwt: &str) -> Result<Auth, Error> {
@@ -340,7 +351,6 @@ fn bad_configurations_and_roles_are_refused_and_leave_nothing() {
         assert!(text.starts_with(&format!("400 {expected}")), "{config}: {text}");
     }
     assert_eq!(line(server.read("auth/kubernetes/config")), "204", "nothing was stored");
-    let selector = "bound_service_account_namespace_selector";
     for (role, expected) in [
         (json!({}), "\"bound_service_account_names\" can not be empty"),
         (
@@ -356,7 +366,7 @@ fn bad_configurations_and_roles_are_refused_and_leave_nothing() {
             "can not mix \"*\" with values",
         ),
         (
-            json!({"bound_service_account_names": "a", selector: "zz"}),
+            json!({"bound_service_account_names": "a", SELECTOR: "zz"}),
             "invalid \"bound_service_account_namespace_selector\" configured",
         ),
         (
@@ -420,4 +430,24 @@ fn roles_that_were_stored_with_capitals_log_in_and_are_deleted() {
         server.delete(&format!("auth/kubernetes/role/{stored}")).unwrap();
         assert!(server.write("auth/token/renew", &renew).is_err(), "{given}");
     }
+}
+
+#[test]
+fn a_token_is_renewed_only_while_its_role_binds_its_account() {
+    let (site, server, jwt) = ready();
+    let renew = json!({"token": log_in(&server, "r", &jwt).unwrap().client_token});
+    site.asked();
+    let (names, labels) = ("bound_service_account_names", "matchLabels: {a: b}");
+    for (change, refused) in [
+        (json!({names: "web"}), Some("service account name")),
+        (json!({names: "web", SELECTOR: labels}), Some("service account name")),
+        (json!({NAMESPACES: "other"}), Some("namespace")),
+        (json!({NAMESPACES: "other", SELECTOR: labels}), None),
+        (json!({names: "a*", NAMESPACES: "*"}), None),
+    ] {
+        role(&server, "r", &change);
+        let told = server.write("auth/token/renew", &renew).err().map(|error| error.to_string());
+        assert_eq!(told, refused.map(|what| format!("{what} not authorized during renewal")));
+    }
+    assert!(site.asked().is_empty());
 }
