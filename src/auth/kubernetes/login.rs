@@ -8,6 +8,7 @@ use serde_json::{Map, Value};
 use super::api::Owner;
 use super::config::Config;
 use super::role::{AliasName, Role};
+use super::selector::Selector;
 use super::{Call, Route};
 use crate::auth::jose::{JoseError, KeySet, Leeways, Token, check_times, text, texts};
 use crate::auth::token_parameters::TokenParameters;
@@ -98,18 +99,18 @@ async fn login(call: &mut Call<'_>, input: Login) -> Result<Reply, Error> {
         role.ok_or_else(|| Error::BadRequest(format!("invalid role name {:?}", input.role)))?;
     let config = Config::get(call)?;
     let account = read(call, &config, &role, jwt.expose())?;
-    let selector = role.selector().map_err(Error::internal)?;
-    let is_named = role.has_namespace(&account.namespace);
     role.check_bound(&account.namespace, &account.name)
         .map_err(|why| Error::Forbidden(why.into()))?;
     let owner = if call.storage.is_of_root_namespace() { Owner::Operator } else { Owner::Tenant };
     let api = || call.state.api(&config, jwt.expose(), owner);
     let status = asked(call.ask("review", || api().review(role.audience.clone()))?)?;
     check_review(&status, &account, &role)?;
-    if let Some(selector) = selector.filter(|_| !is_named) {
+    if !role.has_namespace(&account.namespace) {
         let path = format!("namespaces/{}", account.namespace);
         let metadata = asked(call.ask("namespace", || api().metadata(path))?)?;
-        if !selector.matches(&texts_of(&metadata, "labels")) {
+        // No sooner: strangers must not cause the work.
+        let selector = Selector::parse(&role.bound_service_account_namespace_selector);
+        if !selector.map_err(Error::internal)?.matches(&texts_of(&metadata, "labels")) {
             return Err(Error::Forbidden("namespace not authorized".into()));
         }
     }

@@ -155,18 +155,15 @@ impl Role {
         if mixes(names) || mixes(namespaces) {
             return Err(Error::bad_request("can not mix \"*\" with values"));
         }
-        if let Err(reason) = self.selector() {
+        let selector = &self.bound_service_account_namespace_selector;
+        if !selector.is_empty()
+            && let Err(reason) = Selector::check(selector)
+        {
             return Err(Error::BadRequest(format!(
                 "invalid \"bound_service_account_namespace_selector\" configured: {reason}"
             )));
         }
         Ok(())
-    }
-
-    /// `None` where there is none.
-    pub(super) fn selector(&self) -> Result<Option<Selector>, String> {
-        let text = &self.bound_service_account_namespace_selector;
-        if text.is_empty() { Ok(None) } else { Selector::parse(text).map(Some) }
     }
 }
 

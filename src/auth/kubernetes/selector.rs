@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 
 use serde::Deserialize;
+use serde_saphyr::Budget;
 
 #[derive(Debug, Default, Deserialize)]
 #[serde(default, deny_unknown_fields, rename_all = "camelCase")]
@@ -29,11 +30,31 @@ enum Operator {
 }
 
 impl Selector {
+    /// Whether it may be written.
+    ///
+    /// # Errors
+    /// With what is wrong with it.
+    pub(super) fn check(text: &str) -> Result<(), String> {
+        if text.len() > BYTES_MAX {
+            return Err(format!("it is longer than {BYTES_MAX} bytes"));
+        }
+        let budget =
+            serde_saphyr::budget! { max_nodes: NODES_MAX, max_total_scalar_bytes: BYTES_MAX };
+        Self::within(text, budget).map(drop)
+    }
+
+    /// One that is stored: older versions took more than [`Self::check`] does.
+    ///
     /// # Errors
     /// With what is wrong with it.
     pub(super) fn parse(text: &str) -> Result<Self, String> {
+        Self::within(text, Some(Budget::default()))
+    }
+
+    fn within(text: &str, budget: Option<Budget>) -> Result<Self, String> {
         // JSON is YAML too. As in Kubernetes, a value that reads as a number is none of a label.
-        let options = serde_saphyr::options! { no_schema: true, with_snippet: false };
+        let options =
+            serde_saphyr::options! { no_schema: true, with_snippet: false, budget: budget };
         let selector = serde_saphyr::from_str_with_options(text, options);
         let selector: Self = selector.map_err(|error| {
             format!("a label selector as JSON or YAML is expected, such as {EXAMPLE}: {error}")
@@ -66,6 +87,12 @@ impl Selector {
             && self.match_expressions.iter().all(holds)
     }
 }
+
+/// As written, and with YAML's aliases expanded.
+const BYTES_MAX: usize = 16 * 1024;
+
+/// Keys, values, lists and maps, with aliases expanded.
+const NODES_MAX: usize = 2048;
 
 const EXAMPLE: &str = r#"{"matchLabels":{"team":"a"}}"#;
 

@@ -451,3 +451,17 @@ fn a_token_is_renewed_only_while_its_role_binds_its_account() {
     }
     assert!(site.asked().is_empty());
 }
+
+#[test]
+fn a_selector_is_not_read_for_strangers_or_for_a_namespace_that_is_named() {
+    let (_site, server, jwt) = ready();
+    let mount = data(server.read("sys/auth/kubernetes").unwrap());
+    server.change(&format!("root/logical/{}/", mount["uuid"].as_str().unwrap()), |scope| {
+        let mut stored: Value = scope.get("role/r").unwrap().unwrap();
+        stored[SELECTOR] = "unreadable".into();
+        scope.put("role/r", &stored).unwrap();
+    });
+    log_in(&server, "r", &jwt).unwrap();
+    let forged = Issuer::new("k").sign(&claims(&account("other", "app", "u1")));
+    assert!(matches!(log_in(&server, "r", &forged), Err(Error::Denied)));
+}

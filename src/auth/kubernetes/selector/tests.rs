@@ -1,4 +1,4 @@
-use super::Selector;
+use super::{BYTES_MAX, NODES_MAX, Selector};
 
 #[test]
 fn all_that_is_demanded_must_hold() {
@@ -42,5 +42,26 @@ fn selectors_that_say_nothing_or_nonsense_are_refused() {
         r#"{"matchExpressions":[{"key":"a","operator":"Exists","values":["b"]}]}"#,
     ] {
         assert!(Selector::parse(selector).is_err(), "{selector}");
+    }
+}
+
+#[test]
+fn a_selector_that_is_long_or_expands_far_is_not_written_but_still_read() {
+    let padded = |length: usize| format!("{:length$}", "matchLabels: {a: b}");
+    let repeated = |value: &str, values: usize, times: usize| {
+        let (values, again) = (format!("{value},").repeat(values), ", *e".repeat(times));
+        format!("matchExpressions: [&e {{key: k, operator: In, values: [{values}]}}{again}]")
+    };
+    for good in [padded(BYTES_MAX), repeated("x", 100, 2)] {
+        Selector::check(&good).unwrap();
+    }
+    for bad in [
+        padded(BYTES_MAX + 1),
+        repeated("x", NODES_MAX, 0),
+        repeated("x", 100, 30),
+        repeated(&"x".repeat(60), 100, 2),
+    ] {
+        assert!(Selector::check(&bad).is_err(), "{bad}");
+        Selector::parse(&bad).unwrap();
     }
 }
