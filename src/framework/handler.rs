@@ -2,6 +2,7 @@ use std::marker::PhantomData;
 
 use schemars::generate::SchemaSettings;
 use schemars::{JsonSchema, Schema};
+use serde::Serialize;
 use serde::de::DeserializeOwned;
 use serde_json::Value;
 
@@ -44,19 +45,29 @@ impl<S> Call<'_, S> {
             .map_err(|error| Error::damaged(&error))
     }
 
-    /// What something outside answers. It is asked while no transaction is held, once a request
-    /// and `name`: the handler returns the error, and runs again from its beginning with the
+    /// What something outside answers. It is asked while no transaction is held, once a request,
+    /// mount, `name` and `terms`: the handler returns the error, and runs again from its beginning with the
     /// answer. So the question must change nothing that matters where the request then fails.
+    ///
+    /// `terms` say who is asked, and what, as far as that is read from the store: by the next run it
+    /// may have changed, and the answer is then none to the question.
     ///
     /// # Errors
     /// [`Error::Outside`] where it was not asked yet.
-    pub fn ask<F>(&self, name: &str, question: impl FnOnce() -> F) -> Result<Answer, Error>
+    pub fn ask<F>(
+        &self,
+        name: &'static str,
+        terms: impl Serialize,
+        question: impl FnOnce() -> F,
+    ) -> Result<Answer, Error>
     where
         F: Future<Output = Answer> + Send + 'static,
     {
-        match self.answers.and_then(|answers| answers.find(name)) {
+        let key =
+            serde_json::to_string(&(&self.mount.uuid, name, terms)).map_err(Error::internal)?;
+        match self.answers.and_then(|answers| answers.find(&key)) {
             Some(answer) => Ok(answer),
-            None => Err(Error::Outside(Question::new(name, question()))),
+            None => Err(Error::Outside(Question::new(name, key, question()))),
         }
     }
 }

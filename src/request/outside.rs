@@ -13,8 +13,9 @@ pub type Answer = Result<Value, String>;
 
 /// Must change nothing that matters outside if it is asked and the request then fails.
 pub struct Question {
-    /// By which the handler finds the answer: one is asked once a request.
-    name: String,
+    name: &'static str,
+    /// By which the handler finds the answer: one is asked once a request. It may hold secrets.
+    key: String,
     /// Never locked: it makes the question [`Sync`], as errors are.
     ask: Mutex<BoxFuture<'static, Answer>>,
 }
@@ -24,8 +25,12 @@ pub struct Question {
 pub struct Answers(Mutex<BTreeMap<String, Answer>>);
 
 impl Question {
-    pub fn new(name: &str, ask: impl Future<Output = Answer> + Send + 'static) -> Self {
-        Self { name: name.to_owned(), ask: Mutex::new(Box::pin(ask)) }
+    pub fn new(
+        name: &'static str,
+        key: String,
+        ask: impl Future<Output = Answer> + Send + 'static,
+    ) -> Self {
+        Self { name, key, ask: Mutex::new(Box::pin(ask)) }
     }
 }
 
@@ -36,18 +41,18 @@ impl fmt::Debug for Question {
 }
 
 impl Answers {
-    pub fn find(&self, name: &str) -> Option<Answer> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner).get(name).cloned()
+    pub fn find(&self, key: &str) -> Option<Answer> {
+        self.0.lock().unwrap_or_else(PoisonError::into_inner).get(key).cloned()
     }
 
     /// Asks, and keeps the answer. False where the request has asked too much already.
     pub async fn ask(&self, question: Question) -> bool {
-        let Question { name, ask } = question;
+        let Question { key, ask, .. } = question;
         if self.0.lock().unwrap_or_else(PoisonError::into_inner).len() >= QUESTIONS_MAX {
             return false;
         }
         let answer = ask.into_inner().unwrap_or_else(PoisonError::into_inner).await;
-        self.0.lock().unwrap_or_else(PoisonError::into_inner).insert(name, answer);
+        self.0.lock().unwrap_or_else(PoisonError::into_inner).insert(key, answer);
         true
     }
 }

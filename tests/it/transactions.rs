@@ -119,7 +119,7 @@ fn nothing_is_asked_outside_on_the_word_of_a_witness() {
     async fn asks(call: &mut Call<'_, Arc<AtomicU64>>, _: NoParams) -> Result<Reply, Error> {
         let asked = Arc::clone(call.state);
         let question = || async move { Ok(asked.fetch_add(1, Ordering::Relaxed).into()) };
-        call.ask("code", question).map(|_| Reply::default())
+        call.ask("code", (), question).map(|_| Reply::default())
     }
     let engine = Engine::new("asks", "A test's.", [Route::new("it", "Ask.").read(asks)]).unwrap();
     let asked = Arc::new(AtomicU64::new(0));

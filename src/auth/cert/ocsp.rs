@@ -67,7 +67,7 @@ pub(super) fn check(
             let name = question.name();
             match call.state.ocsp.known(&name, call.now) {
                 Some(answer) => answer,
-                None => call.ask(&name, || {
+                None => call.ask("ocsp", &name, || {
                     call.state.ocsp.ask(&name, cache_size, call.now, question.ask())
                 })?,
             }

@@ -104,7 +104,7 @@ pub(super) fn among(call: &mut Call<'_>, serials: &BTreeSet<String>) -> Result<P
 fn known(call: &Call<'_>, url: &str) -> Result<Result<Fetched, String>, Error> {
     let answer = match call.state.lists.known(url, call.now) {
         Some(answer) => answer,
-        None => call.ask(&format!("crl {url}"), || {
+        None => call.ask("known crl", url, || {
             let (asked, now) = (url.to_owned(), call.now);
             let question = async move { (now.plus(FETCH_PAUSE), fetch(&asked).await) };
             call.state.lists.ask(url, LISTS_MAX, now, question)
@@ -199,7 +199,7 @@ async fn write(call: &mut Call<'_>, input: Write) -> Result<Reply, Error> {
                     "invalid CRL url: it must begin with https:// or http://",
                 ));
             }
-            let answer = call.ask("crl", || {
+            let answer = call.ask("crl", &url, || {
                 let url = url.clone();
                 async move { fetch(&url).await }
             })?;

@@ -113,6 +113,12 @@ pub(super) enum Kind {
 }
 
 impl Config {
+    /// Which provider is asked, and as whom. No more than that: where it changes during a login,
+    /// the code is exchanged again, and it is good once.
+    pub(super) fn parties(&self) -> [&str; 3] {
+        [&self.oidc_discovery_url, &self.oidc_discovery_ca_pem, &self.oidc_client_id]
+    }
+
     /// # Errors
     /// Where nothing is configured.
     pub(super) fn get(call: &mut Call<'_>) -> Result<std::sync::Arc<Self>, Error> {
@@ -297,10 +303,9 @@ async fn write(call: &mut Call<'_>, input: Write) -> Result<Reply, Error> {
     let before = call.storage.get_shared::<Config>(KEY)?;
     let config = Config::of(input, before.is_none_or(|before| before.namespace_in_state))?;
     for source in config.sources() {
-        let name = format!("config {}", source.id());
         let answer = match source.is_discovery() {
-            true => call.ask(&name, || discovered(source.clone()))?,
-            false => call.ask(&name, || published(source.clone()))?,
+            true => call.ask("config", source.id(), || discovered(source.clone()))?,
+            false => call.ask("config", source.id(), || published(source.clone()))?,
         };
         if let Err(reason) = answer {
             let what = if source.is_discovery() { "oidc discovery URL" } else { "jwks URL" };

@@ -352,7 +352,7 @@ fn exchanged(call: &Call<'_>, config: &Config, login: &Login, code: &str) -> Res
         ("code_verifier", login.verifier.clone()),
         ("redirect_uri", login.redirect_uri.clone()),
     ]);
-    let answer = call.ask("code", || exchange(config, &provider, body))?;
+    let answer = call.ask("code", config.parties(), || exchange(config, &provider, body))?;
     answer.map_err(|reason| refused(&reason))
 }
 

@@ -75,7 +75,9 @@ pub(super) fn add_groups(
     let name = &role.groups_claim;
     let Some(particular) = Particular::of(&config.provider_config)? else { return Ok(()) };
     let separator = match particular {
-        Particular::Gsuite(workspace) => return ask_workspace(call, role, claims, *workspace),
+        Particular::Gsuite(workspace) => {
+            return ask_workspace(call, config, role, claims, *workspace);
+        }
         _ if name.is_empty() => return Ok(()),
         Particular::IbmIsam => ' ',
         Particular::SecureAuth => ',',
@@ -88,7 +90,8 @@ pub(super) fn add_groups(
             let endpoint = if fetches { OWN_GROUPS.to_owned() } else { source(claims, name)? };
             let token = access_token
                 .ok_or_else(|| unknown("token unavailable to call Microsoft Graph API"))?;
-            let answer = call.ask("groups", || ask(config, endpoint, token))?;
+            let terms = (config.parties(), endpoint.clone());
+            let answer = call.ask("groups", terms, || ask(config, endpoint, token))?;
             let groups = answer.map_err(|reason| {
                 unknown(&format!("{name:?} claim not found in token: {reason}"))
             })?;
@@ -105,6 +108,7 @@ pub(super) fn add_groups(
 
 fn ask_workspace(
     call: &Call<'_>,
+    config: &Config,
     role: &Role,
     claims: &mut Map<String, Value>,
     workspace: Workspace,
@@ -116,7 +120,8 @@ fn ask_workspace(
     let person = claim(claims, &role.user_claim).and_then(Value::as_str).map(str::to_owned);
     let person = person
         .ok_or_else(|| unknown(&format!("unable to locate {:?} in claims", role.user_claim)))?;
-    let answer = call.ask("workspace", || workspace.ask(person, call.now))?;
+    let terms = (&config.provider_config, person.clone());
+    let answer = call.ask("workspace", terms, || workspace.ask(person, call.now))?;
     let told = answer.map_err(|reason| unknown(&reason))?;
     let part = |name: &str| told.get(name).cloned().unwrap_or_default();
     if fetches_groups && !role.groups_claim.is_empty() {

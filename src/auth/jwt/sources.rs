@@ -172,8 +172,7 @@ fn known(call: &Call<'_>, source: &Source, anew: bool) -> Result<Found, Error> {
     let (now, tries) = (call.now, found.tries);
     let question = || Arc::clone(&kept).refresh(source.clone(), (tries, anew), now);
     // A request asks twice at most: for keys, and for those it does not know.
-    let name = format!("keys {} {anew}", source.id());
-    call.ask(&name, question)?.map_err(Error::BadRequest)?;
+    call.ask("keys", (source.id(), anew), question)?.map_err(Error::BadRequest)?;
     Ok(kept.found())
 }
 

@@ -144,7 +144,7 @@ async fn write(call: &mut Call<'_>, input: Write) -> Result<Reply, Error> {
     config.check()?;
     if config.kubernetes_ca_cert.is_empty() {
         let pod = call.state.pod();
-        call.ask("local CA", || pod.check())?.map_err(Error::BadRequest)?;
+        call.ask("local CA", (), || pod.check())?.map_err(Error::BadRequest)?;
     }
     call.storage.put(KEY, &config)?;
     Ok(Reply::default())

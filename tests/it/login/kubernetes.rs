@@ -47,13 +47,17 @@ fn reviews(site: &Site, status: &Value) {
 
 fn configured(site: &Site, more: &Value) -> Server {
     let server = server("kubernetes");
+    configure(&server, site, more);
+    server
+}
+
+fn configure(server: &Server, site: &Site, more: &Value) {
     let mut config = json!({
         "kubernetes_host": site.url("/"), "kubernetes_ca_cert": site.ca_pem,
         "token_reviewer_jwt": "reviewer", "disable_local_ca_jwt": true,
     });
     config.as_object_mut().unwrap().extend(more.as_object().unwrap().clone());
     server.write("auth/kubernetes/config", &config).unwrap();
-    server
 }
 
 fn role(server: &Server, name: &str, more: &Value) {
@@ -464,4 +468,32 @@ fn a_selector_is_not_read_for_strangers_or_for_a_namespace_that_is_named() {
     log_in(&server, "r", &jwt).unwrap();
     let forged = Issuer::new("k").sign(&claims(&account("other", "app", "u1")));
     assert!(matches!(log_in(&server, "r", &forged), Err(Error::Denied)));
+}
+
+#[test]
+fn a_review_holds_only_for_the_mount_host_authority_and_audience_that_it_was_asked_with() {
+    for (what, expected) in [
+        ("policies", (true, 1)),
+        ("host", (false, 2)),
+        ("authority", (false, 1)),
+        ("audience", (true, 2)),
+        ("mount", (true, 2)),
+    ] {
+        let (site, server, jwt) = ready();
+        let set = |more: Value| configure(&server, &site, &more);
+        let change = || match what {
+            "policies" => role(&server, "r", &json!({"token_policies": "p"})),
+            "host" => set(json!({"kubernetes_host": site.url("/other")})),
+            "authority" => set(json!({"kubernetes_ca_cert": Site::with_tls().ca_pem})),
+            "audience" => role(&server, "r", &json!({"audience": "vault"})),
+            _ => {
+                server.delete("sys/auth/kubernetes").unwrap();
+                server.write("sys/auth/kubernetes", &json!({"type": "kubernetes"})).unwrap();
+                set(json!({}));
+                role(&server, "r", &json!({}));
+            }
+        };
+        let outcome = site.meanwhile(REVIEWS, change, || log_in(&server, "r", &jwt));
+        assert_eq!((outcome.is_ok(), site.asked().len()), expected, "{what}: {outcome:?}");
+    }
 }

@@ -288,3 +288,13 @@ fn urls_are_given_for_registered_redirects_alone() {
         assert_eq!(line(reply), expected, "{params}");
     }
 }
+
+#[test]
+fn a_code_is_exchanged_once_though_the_role_changes_meanwhile() {
+    let scene = Scene::new(&json!({}));
+    let good = json!({"state": scene.begin("")("state"), "code": "c"});
+    let change = || scene.role(&json!({"token_policies": "p"}));
+    let reply = scene.site.meanwhile("/token", change, || scene.callback(&good));
+    assert_eq!(reply.unwrap().auth.unwrap().token_policies, ["default", "p"]);
+    assert_eq!(scene.site.asked().iter().filter(|asked| asked.path == "/token").count(), 1);
+}

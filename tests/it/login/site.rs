@@ -4,7 +4,8 @@ use std::collections::BTreeMap;
 use std::io::{BufRead as _, BufReader, Read, Write};
 use std::net::{SocketAddr, TcpListener, TcpStream};
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{Arc, Mutex};
+use std::sync::{Arc, Mutex, mpsc};
+use std::time::Duration;
 
 use rustls::pki_types::PrivateKeyDer;
 use serde_json::Value;
@@ -102,6 +103,32 @@ impl Site {
             (status, body.into())
         };
         self.shared.answers.lock().unwrap().insert(path.to_owned(), Box::new(answer));
+    }
+
+    /// Runs `request`, and `change` while its first question at this path waits for the answer.
+    pub(crate) fn meanwhile<T>(
+        &self,
+        path: &str,
+        change: impl FnOnce() + Send,
+        request: impl FnOnce() -> T,
+    ) -> T {
+        let ((arrive, arrived), (hold, held)) = (mpsc::channel(), mpsc::channel::<()>());
+        let (answer, first) = (self.would_answer(path), Mutex::new(Some((arrive, held))));
+        self.answer_by(path, move |_| {
+            if let Some((arrive, held)) = first.lock().unwrap().take() {
+                arrive.send(()).unwrap();
+                held.recv().unwrap_err();
+            }
+            answer.clone()
+        });
+        std::thread::scope(|scope| {
+            scope.spawn(move || {
+                arrived.recv_timeout(Duration::from_secs(60)).unwrap();
+                change();
+                drop(hold);
+            });
+            request()
+        })
     }
 
     /// To who asks without a word.
