@@ -6,7 +6,6 @@ use super::store::{
 };
 use crate::auth::cidr;
 use crate::framework::{self, Call, LoginTerms, Route};
-use crate::identity::check_metadata;
 use crate::request::{Auth, Error, Params, Reply, TokenType};
 use crate::secret::Secret;
 
@@ -66,10 +65,6 @@ async fn login(call: &mut Call<'_>, input: Login) -> Result<Reply, Error> {
     let alias_metadata = [(ROLE_NAME.into(), role.name.clone())].into();
     metadata.insert(ROLE_NAME.into(), role.name);
     let mut auth = Auth { metadata, alias_metadata, alias_name: role.role_id, ..Auth::default() };
-    // A role whose name is too long for that logs in all the same.
-    if check_metadata("alias", &auth.alias_metadata).is_err() {
-        auth.alias_metadata.clear();
-    }
     let mut token = role.token;
     if !narrower.is_empty() {
         token.token_bound_cidrs = narrower;

@@ -73,14 +73,18 @@ pub(super) fn role_by_id(scope: &mut Scope<'_>, role_id: &str) -> Result<Option<
 /// Stores a role, and by its id where that is new.
 ///
 /// # Errors
-/// [`Error::BadRequest`] where another role has the id.
+/// [`Error::BadRequest`] where another role has the id, or a new name or id is too long.
 pub(super) fn put_role(
     scope: &mut Scope<'_>,
     role: &Role,
     before: Option<&Role>,
 ) -> Result<(), Error> {
+    if before.is_none() {
+        check_length("role_name", &role.name)?;
+    }
     let old_id = before.map(|role| role.role_id.as_str());
     if old_id != Some(role.role_id.as_str()) {
+        check_length("role_id", &role.role_id)?;
         let key = role_id_key(&role.role_id);
         if scope.get::<String>(&key)?.is_some_and(|name| name != role.name) {
             return Err(Error::bad_request("role_id already in use"));
@@ -91,6 +95,13 @@ pub(super) fn put_role(
         scope.put(&key, &role.name)?;
     }
     scope.put(&role_key(&role.name), role)
+}
+
+fn check_length(field: &str, text: &str) -> Result<(), Error> {
+    if text.len() > NAME_BYTES_MAX {
+        return Err(Error::BadRequest(format!("{field} is longer than {NAME_BYTES_MAX} bytes")));
+    }
+    Ok(())
 }
 
 /// Its secret ids are good for nothing from now on; a job takes their records away.
@@ -208,3 +219,6 @@ fn digest_of(parts: &[&[u8]]) -> String {
 /// What the filings of secret ids begin with: then the mount's uuid, the role's and the digest,
 /// with dots between them.
 pub(super) const EXPIRY_KIND: &str = "approle.";
+
+/// Of a role's name and id: an alias must hold both.
+const NAME_BYTES_MAX: usize = 512;

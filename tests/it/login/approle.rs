@@ -460,3 +460,26 @@ fn narrower_bounds_of_a_roles_tokens_hold_for_secret_ids_with_their_own() {
         assert_eq!(try_login(&server, &drawn["secret_id"]).is_ok(), is_good, "{bound}");
     }
 }
+
+#[test]
+fn a_roles_name_and_id_are_no_longer_than_an_alias_holds() {
+    let server = with_role(&json!({}));
+    let (most, more) = ("a".repeat(512), "a".repeat(513));
+    let path = |name: &str| format!("auth/approle/role/{name}");
+    // The second grows in lower case.
+    for (name, id, field) in [
+        (more.as_str(), "i", "role_name"),
+        (&"İ".repeat(256), "i", "role_name"),
+        ("dev", &more, "role_id"),
+        ("dev/role-id", &more, "role_id"),
+    ] {
+        let told = line(server.write(&path(name), &json!({"role_id": id})));
+        assert_eq!(told, format!("400 {field} is longer than 512 bytes"));
+    }
+    let role =
+        json!({"role_id": most, "bind_secret_id": false, "token_bound_cidrs": "192.0.2.0/24"});
+    server.write(&path(&most), &role).unwrap();
+    let id = login(&server, "auth/approle/login", &json!({"role_id": most})).unwrap().entity_id;
+    let entity = data(server.read(&format!("identity/entity/id/{id}")).unwrap());
+    assert_eq!(entity["aliases"][0]["metadata"], json!({"role_name": most}));
+}
