@@ -39,7 +39,7 @@ impl State {
     pub(super) fn api(&self, config: &Config, token: &str, owner: Owner) -> Api {
         Api {
             owner,
-            host: config.kubernetes_host.clone(),
+            host: config.url(),
             ca_pem: config.kubernetes_ca_cert.clone(),
             reviewer: Secret::new(config.token_reviewer_jwt.clone()),
             token: Secret::new(token.to_owned()),

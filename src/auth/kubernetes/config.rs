@@ -22,7 +22,7 @@ pub(super) fn routes() -> Vec<Route> {
 #[derive(Clone, Default, Deserialize, Serialize)]
 #[serde(default)]
 pub(super) struct Config {
-    /// A URL.
+    /// As it was given: see [`Self::url`].
     pub(super) kubernetes_host: String,
     /// PEM; empty: that of the pod this server runs in.
     pub(super) kubernetes_ca_cert: String,
@@ -38,7 +38,7 @@ pub(super) struct Config {
 
 #[derive(Deserialize, JsonSchema)]
 struct Write {
-    /// URL of the API server.
+    /// URL of the API server; `https://` where it has no scheme.
     #[serde(default)]
     kubernetes_host: String,
     /// The authority of its certificate, in PEM; that of this server's pod where none is given.
@@ -80,16 +80,23 @@ impl Config {
         }
     }
 
+    pub(super) fn url(&self) -> String {
+        let host = &self.kubernetes_host;
+        if host.contains("://") { host.clone() } else { format!("https://{host}") }
+    }
+
     fn check(&self) -> Result<(), Error> {
         if self.kubernetes_host.is_empty() {
             return Err(Error::bad_request("no host provided"));
         }
-        let is_url = ["https://", "http://"].iter().any(|scheme| {
-            self.kubernetes_host.strip_prefix(scheme).is_some_and(|host| !host.is_empty())
-        });
+        let url = self.url();
+        let rest = url.strip_prefix("https://").or_else(|| url.strip_prefix("http://"));
+        let host = rest.and_then(|rest| rest.split('/').next());
+        // Of a scheme alone, `https:` is left.
+        let is_url = host.is_some_and(|host| !host.is_empty() && !host.ends_with(':'));
         if !is_url {
             return Err(Error::bad_request(
-                "kubernetes_host must be a URL that begins with https:// or http://",
+                "kubernetes_host must be a URL that begins with https:// or http://, or a host",
             ));
         }
         if self.kubernetes_ca_cert.is_empty() && self.disable_local_ca_jwt {

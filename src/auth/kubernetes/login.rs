@@ -108,10 +108,11 @@ async fn login(call: &mut Call<'_>, input: Login) -> Result<Reply, Error> {
     check_review(&status, &account, &role)?;
     if !role.has_namespace(&account.namespace) {
         let path = format!("namespaces/{}", account.namespace);
-        let metadata = asked(call.ask("namespace", terms, || api().metadata(path))?)?;
+        let answer = call.ask("namespace", terms, || api().metadata(path))?;
+        let labels = asked(answer.and_then(|found| labels_of(&found, &account.namespace)))?;
         // No sooner: strangers must not cause the work.
         let selector = Selector::parse(&role.bound_service_account_namespace_selector);
-        if !selector.map_err(Error::internal)?.matches(&texts_of(&metadata, "labels")) {
+        if !selector.map_err(Error::internal)?.matches(&labels) {
             return Err(Error::Forbidden("namespace not authorized".into()));
         }
     }
@@ -187,7 +188,7 @@ fn check_review(status: &Value, account: &Account, role: &Role) -> Result<(), Er
     let is_meant = role.audience.is_empty()
         || audiences.is_some_and(|all| all.iter().any(|one| *one == role.audience.as_str()));
     let is_good = status.get("authenticated") == Some(&Value::Bool(true))
-        && text("/error").is_empty()
+        && status.get("error").is_none_or(|error| error.is_null() || error == "")
         && text("/user/username") == username
         && text("/user/uid") == account.uid
         && is_meant;
@@ -195,11 +196,22 @@ fn check_review(status: &Value, account: &Account, role: &Role) -> Result<(), Er
 }
 
 /// Why Kubernetes did not answer is the operator's to know.
-fn asked(answer: Result<Value, String>) -> Result<Value, Error> {
+fn asked<T>(answer: Result<T, String>) -> Result<T, Error> {
     answer.map_err(|reason| {
         tracing::warn!(reason, "Kubernetes could not be asked about a login");
         Error::Denied
     })
+}
+
+/// What cannot be read is not taken for none: a selector may demand that a label is absent.
+fn labels_of(metadata: &Value, namespace: &str) -> Result<BTreeMap<String, String>, String> {
+    if metadata.get("name").and_then(Value::as_str) != Some(namespace) {
+        return Err(format!("its answer is not of the namespace {namespace:?}"));
+    }
+    let labels = Option::deserialize(metadata.get("labels").unwrap_or(&Value::Null));
+    labels
+        .map(Option::unwrap_or_default)
+        .map_err(|_| format!("the labels of {namespace:?} are no map of strings"))
 }
 
 fn texts_of(metadata: &Value, name: &str) -> BTreeMap<String, String> {

@@ -2,13 +2,15 @@
 
 use std::collections::BTreeMap;
 
-use serde::Deserialize;
+use serde::{Deserialize, Deserializer};
 use serde_saphyr::Budget;
 
 #[derive(Debug, Default, Deserialize)]
 #[serde(default, deny_unknown_fields, rename_all = "camelCase")]
 pub(super) struct Selector {
+    #[serde(deserialize_with = "or_empty")]
     match_labels: BTreeMap<String, String>,
+    #[serde(deserialize_with = "or_empty")]
     match_expressions: Vec<Expression>,
 }
 
@@ -17,7 +19,7 @@ pub(super) struct Selector {
 struct Expression {
     key: String,
     operator: Operator,
-    #[serde(default)]
+    #[serde(default, deserialize_with = "or_empty")]
     values: Vec<String>,
 }
 
@@ -40,7 +42,11 @@ impl Selector {
         }
         let budget =
             serde_saphyr::budget! { max_nodes: NODES_MAX, max_total_scalar_bytes: BYTES_MAX };
-        Self::within(text, budget).map(drop)
+        let selector = Self::within(text, budget)?;
+        for (key, value) in &selector.match_labels {
+            check_label(key, std::slice::from_ref(value))?;
+        }
+        selector.match_expressions.iter().try_for_each(|one| check_label(&one.key, &one.values))
     }
 
     /// One that is stored: older versions took more than [`Self::check`] does.
@@ -86,6 +92,40 @@ impl Selector {
         self.match_labels.iter().all(|(name, value)| labels.get(name) == Some(value))
             && self.match_expressions.iter().all(holds)
     }
+}
+
+fn or_empty<'de, D: Deserializer<'de>, T: Default + Deserialize<'de>>(
+    from: D,
+) -> Result<T, D::Error> {
+    Option::deserialize(from).map(Option::unwrap_or_default)
+}
+
+/// What no label can be would exclude no namespace.
+fn check_label(key: &str, values: &[String]) -> Result<(), String> {
+    let is_name = |name: &str| name.len() <= 63 && is_word(name);
+    let is_domain = |domain: &str| {
+        domain.len() <= 253
+            && !domain.contains(|one: char| one == '_' || one.is_ascii_uppercase())
+            && domain.split('.').all(is_word)
+    };
+    let is_key = match key.split_once('/') {
+        Some((prefix, name)) => is_domain(prefix) && is_name(name),
+        None => is_name(key),
+    };
+    if !is_key {
+        return Err(format!("{key:?} is no key of a label"));
+    }
+    match values.iter().find(|value| !value.is_empty() && !is_name(value)) {
+        Some(value) => Err(format!("{value:?} is no value of a label")),
+        None => Ok(()),
+    }
+}
+
+fn is_word(text: &str) -> bool {
+    let is_edge = |one: char| one.is_ascii_alphanumeric();
+    text.starts_with(is_edge)
+        && text.ends_with(is_edge)
+        && text.chars().all(|one| is_edge(one) || matches!(one, '-' | '_' | '.'))
 }
 
 /// As written, and with YAML's aliases expanded.

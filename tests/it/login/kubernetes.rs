@@ -237,6 +237,7 @@ fn what_kubernetes_or_the_role_does_not_allow_is_denied() {
         with("authenticated", json!(false)),
         with("authenticated", json!("true")),
         with("error", json!("expired")),
+        with("error", json!({"code": 1})),
         with("audiences", json!(["else"])),
         with("audiences", json!(null)),
         user("app", "u1"),
@@ -283,7 +284,7 @@ fn namespaces_are_chosen_by_their_labels_and_annotations_are_kept() {
         (json!(null), "namespace not authorized"),
         (json!({"team": "blue"}), ""),
     ] {
-        site.answer(namespace, &json!({"metadata": {"labels": labels}}));
+        site.answer(namespace, &json!({"metadata": {"name": "default", "labels": labels}}));
         let outcome = log_in(&server, "r", &jwt);
         let text = outcome.as_ref().err().map(ToString::to_string).unwrap_or_default();
         assert_eq!(text, expected, "{labels}");
@@ -336,7 +337,8 @@ fn bad_configurations_and_roles_are_refused_and_leave_nothing() {
     let host = "https://127.0.0.1:1";
     for (config, expected) in [
         (json!({}), "no host provided"),
-        (json!({"kubernetes_host": "k8s"}), "kubernetes_host must be a URL"),
+        (json!({"kubernetes_host": "https://"}), "kubernetes_host must be a URL"),
+        (json!({"kubernetes_host": "ftp://k8s"}), "kubernetes_host must be a URL"),
         (
             json!({"kubernetes_host": host, "disable_local_ca_jwt": true}),
             "kubernetes_ca_cert must be given when disable_local_ca_jwt is true",
@@ -496,4 +498,31 @@ fn a_review_holds_only_for_the_mount_host_authority_and_audience_that_it_was_ask
         let outcome = site.meanwhile(REVIEWS, change, || log_in(&server, "r", &jwt));
         assert_eq!((outcome.is_ok(), site.asked().len()), expected, "{what}: {outcome:?}");
     }
+}
+
+#[test]
+fn an_answer_that_is_not_the_namespaces_is_not_taken_for_one_without_labels() {
+    let (site, server, jwt) = ready();
+    let absent = "matchExpressions: [{key: a, operator: DoesNotExist}]";
+    role(&server, "r", &json!({NAMESPACES: "", SELECTOR: absent}));
+    for (metadata, is_good) in [
+        (json!({"name": "default"}), true),
+        (json!(null), false),
+        (json!({}), false),
+        (json!({"name": "other"}), false),
+        (json!({"name": "default", "labels": "a"}), false),
+        (json!({"name": "default", "labels": {"a": 1}}), false),
+    ] {
+        site.answer("/api/v1/namespaces/default", &json!({"metadata": metadata}));
+        assert_eq!(log_in(&server, "r", &jwt).is_ok(), is_good, "{metadata}");
+    }
+}
+
+#[test]
+fn a_host_without_a_scheme_is_asked_over_tls_and_shown_as_given() {
+    let (site, server, jwt) = ready();
+    let host = site.url("").replace("https://", "");
+    configure(&server, &site, &json!({"kubernetes_host": host}));
+    log_in(&server, "r", &jwt).unwrap();
+    assert_eq!(data(server.read("auth/kubernetes/config").unwrap())["kubernetes_host"], host);
 }

@@ -18,6 +18,8 @@ fn all_that_is_demanded_must_hold() {
             r#"{"matchLabels":{"team":"a"},"matchExpressions":[{"key":"x","operator":"Exists"}]}"#,
             false,
         ),
+        (r#"{"matchLabels":{"team":"a"},"matchExpressions":null}"#, true),
+        ("matchLabels: null\nmatchExpressions: [{key: env, operator: Exists, values: null}]", true),
         ("matchLabels:\n  team: a\n", true),
         ("matchExpressions:\n- key: env\n  operator: In\n  values: [dev, prod]\n", true),
         ("matchExpressions: [{key: env, operator: DoesNotExist}]", false),
@@ -32,6 +34,7 @@ fn selectors_that_say_nothing_or_nonsense_are_refused() {
         "",
         "zz",
         "{}",
+        r#"{"matchLabels":null,"matchExpressions":null}"#,
         r#"{"matchLabels":{}}"#,
         r#"{"matchLabels":{"a":1}}"#,
         "matchLabels:\n  a: 1\n",
@@ -63,5 +66,31 @@ fn a_selector_that_is_long_or_expands_far_is_not_written_but_still_read() {
     ] {
         assert!(Selector::check(&bad).is_err(), "{bad}");
         Selector::parse(&bad).unwrap();
+    }
+}
+
+#[test]
+fn only_keys_and_values_that_a_label_can_have_are_written() {
+    let (most, more) = ("a".repeat(63), "a".repeat(64));
+    for (key, value, is_good) in [
+        ("kubernetes.io/metadata.name", "A_b-c.1", true),
+        ("a", "", true),
+        (&most, &most, true),
+        (&more, "a", false),
+        ("a", &more, false),
+        ("a", "a,b", false),
+        ("a", "-a", false),
+        ("a ", "a", false),
+        ("/a", "a", false),
+        ("a/b/c", "a", false),
+        ("A.io/a", "a", false),
+        ("a..io/a", "a", false),
+    ] {
+        for text in [
+            format!("matchLabels: {{{key:?}: {value:?}}}"),
+            format!("matchExpressions: [{{key: {key:?}, operator: NotIn, values: [{value:?}]}}]"),
+        ] {
+            assert_eq!(Selector::check(&text).is_ok(), is_good, "{text}");
+        }
     }
 }
