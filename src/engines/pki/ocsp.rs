@@ -75,15 +75,23 @@ fn raw(der: Vec<u8>, status: Option<u16>) -> Result<Reply, Error> {
 }
 
 /// The issuer that is asked about, or the default one, which says that it does not know.
+/// `None` where that one may not answer.
 fn signer(call: &mut Call<'_>, ids: &[&CertId]) -> Result<Option<Signer>, Error> {
+    let mut is_barred = false;
     for one in issuer::all(call)? {
         let facts = one.facts()?;
-        if !one.key_id.is_empty()
-            && one.is_for(issuer::OCSP_SIGNING)
-            && ids.iter().any(|id| is_of(id, &facts))
-        {
+        if !ids.iter().any(|id| is_of(id, &facts)) {
+            continue;
+        }
+        if !one.is_for(issuer::OCSP_SIGNING) {
+            // Another of the same name and key may still answer.
+            is_barred = true;
+        } else if !one.key_id.is_empty() {
             return issuer::signer_of_lists(call, &one.id).map(Some);
         }
+    }
+    if is_barred {
+        return Ok(None);
     }
     match issuer::find(call, "default")? {
         Some(default) if !default.key_id.is_empty() && default.is_for(issuer::OCSP_SIGNING) => {

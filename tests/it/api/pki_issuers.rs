@@ -1,6 +1,9 @@
 //! Issuers that follow each other, and what becomes of certificates with their leases.
 
+use base64::Engine as _;
+use base64::engine::general_purpose::STANDARD;
 use serde_json::{Value, json};
+use strongroom::crypto::sha256;
 use strongroom::request::{Error, Operation, Reply};
 use x509_parser::certificate::X509Certificate;
 use x509_parser::extensions::{GeneralName, ParsedExtension};
@@ -303,4 +306,25 @@ fn a_root_that_is_imported_later_lists_the_intermediate_that_was_revoked() {
     let [root, below] = pair("root", [1, 0x77]);
     write(&server, &format!("issuer/{}/revoke", import(&server, &below)), &json!({}));
     assert_eq!(revoked(&server, &format!("issuer/{}/crl/der", import(&server, &root))), ["77"]);
+}
+
+#[test]
+fn the_default_issuer_does_not_answer_for_one_without_ocsp_signing() {
+    let server = ready();
+    let root = json!({"common_name": "b", "key_type": "ec"});
+    let made = write(&server, "root/generate/internal", &root);
+    assert_ne!(read(&server, "config/issuers")["default"], made["issuer_id"]);
+    let root = der(&made["certificate"]);
+    let (_, root) = X509Certificate::from_der(&root).unwrap();
+    let name = sha256(&[root.subject().as_raw()]);
+    let key = sha256(&[&root.public_key().subject_public_key.data]);
+    // RFC 6960, 4.1.1: about the serial number 1.
+    let by_sha256: &[u8] = &[48, 11, 6, 9, 96, 134, 72, 1, 101, 3, 4, 2, 1];
+    let id = [by_sha256, &[4, 32], &name, &[4, 32], &key, &[2, 1, 1]].concat();
+    let request = [vec![48, 92, 48, 90, 48, 88, 48, 86, 48, 84], id].concat();
+    let path = format!("ocsp/{}", STANDARD.encode(request).replace('/', "_"));
+    assert_eq!(raw(&server, &path).0, None);
+    let issuer = format!("issuer/{}", made["issuer_id"].as_str().unwrap());
+    write(&server, &issuer, &json!({"usage": "crl-signing"}));
+    assert_eq!(raw(&server, &path), (Some(401), vec![0x30, 3, 10, 1, 6]));
 }
