@@ -7,7 +7,7 @@ use serde::Deserialize;
 use serde_json::{Map, Value};
 
 use super::certificate::{self, Output, Times, Validity};
-use super::constraints::NameConstraints;
+use super::constraints::{self, NameConstraints};
 use super::der::{self, Extension, GeneralName};
 use super::issuer::{self, Facts, Issuer, Signer, StoredKey};
 use super::key::{Kind, Manner, PrivateKey, key_identifier};
@@ -122,8 +122,10 @@ impl Ask {
     /// Which names it may certify, and what for. Parameters win over the request.
     fn restrictions(&self, request: Option<&Request>) -> Result<Vec<Extension>, Error> {
         let request = request.filter(|_| self.use_csr_values);
-        let names =
-            self.name_constraints.extension()?.or_else(|| request?.name_constraints.clone());
+        let names = match (self.name_constraints.extension()?, request) {
+            (None, Some(request)) => constraints::requested(&request.name_constraints)?,
+            (given, _) => given,
+        };
         let purposes = usage::of_authority(&self.ext_key_usage, &self.ext_key_usage_oids)?;
         // RFC 6960, 4.2.2.2.
         if purposes.is_none() && request.is_some_and(|request| request.may_sign_ocsp) {

@@ -2,6 +2,9 @@
 
 use schemars::JsonSchema;
 use serde::Deserialize;
+use x509_cert::der::{Decode as _, Encode as _};
+use x509_cert::ext::pkix;
+use x509_cert::ext::pkix::constraints::name::GeneralSubtree;
 
 use super::der::{self, Extension, GeneralName, Subtree};
 use super::names::to_ascii;
@@ -46,6 +49,37 @@ impl NameConstraints {
         let has_any = !permitted.is_empty() || !excluded.is_empty();
         Ok(has_any.then(|| der::name_constraints(&permitted, &excluded)))
     }
+}
+
+/// Those of a request; `None` where it has none.
+///
+/// # Errors
+/// [`Error::BadRequest`] for what one verifier would refuse, and another take for no constraint.
+pub(super) fn requested(all: &[Extension]) -> Result<Option<Extension>, Error> {
+    match all {
+        [] => Ok(None),
+        [one] if is_well_formed(&one.value) => Ok(Some(one.clone())),
+        [_] => Err(Error::bad_request("the csr's name constraints are malformed or empty")),
+        _ => Err(Error::bad_request("the csr has name constraints more than once")),
+    }
+}
+
+fn is_well_formed(value: &[u8]) -> bool {
+    let Ok(read) = pkix::NameConstraints::from_der(value) else { return false };
+    let lists = [&read.permitted_subtrees, &read.excluded_subtrees];
+    // The reader skips fields that are out of place.
+    read.to_der().is_ok_and(|again| again == value)
+        && lists.iter().any(|list| list.is_some())
+        && lists.into_iter().flatten().all(|list| !list.is_empty() && list.iter().all(is_subtree))
+}
+
+fn is_subtree(subtree: &GeneralSubtree) -> bool {
+    let is_base = match &subtree.base {
+        // An address and its mask.
+        pkix::name::GeneralName::IpAddress(range) => matches!(range.as_bytes().len(), 8 | 32),
+        _ => true,
+    };
+    is_base && subtree.minimum == 0 && subtree.maximum.is_none()
 }
 
 /// Or what the text should have been.

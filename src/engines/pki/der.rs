@@ -21,7 +21,7 @@ pub(super) type Oid = Vec<u64>;
 pub(super) struct Extension {
     oid: Oid,
     critical: bool,
-    value: Vec<u8>,
+    pub(super) value: Vec<u8>,
 }
 
 /// One attribute of a name, with its values.

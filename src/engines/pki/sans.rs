@@ -27,8 +27,8 @@ pub(super) struct Request {
     pub(super) public_key: Vec<u8>,
     /// All but those that its issuer decides on.
     pub(super) extensions: Vec<Extension>,
-    /// For an authority alone.
-    pub(super) name_constraints: Option<Extension>,
+    /// For an authority alone; not checked yet.
+    pub(super) name_constraints: Vec<Extension>,
     /// Its extended key usages have `OCSPSigning`, or cannot be read.
     pub(super) may_sign_ocsp: bool,
 }
@@ -60,7 +60,8 @@ impl Request {
                 "request signature invalid: it must be signed by its own key",
             ));
         }
-        let (mut names, mut extensions, mut name_constraints) = (Vec::new(), Vec::new(), None);
+        let (mut names, mut extensions, mut name_constraints) =
+            (Vec::new(), Vec::new(), Vec::new());
         let mut may_sign_ocsp = false;
         for attribute in info.iter_attributes() {
             let ParsedCriAttribute::ExtensionRequest(asked) = attribute.parsed_attribute() else {
@@ -78,8 +79,7 @@ impl Request {
                     _ => oid == der::EXTENDED_KEY_USAGE,
                 };
                 if oid == der::NAME_CONSTRAINTS {
-                    name_constraints =
-                        Some(der::verbatim(oid, extension.critical, extension.value));
+                    name_constraints.push(der::verbatim(oid, extension.critical, extension.value));
                 } else if !DECIDED_BY_ISSUER.contains(&oid.as_slice()) {
                     extensions.push(der::verbatim(oid, extension.critical, extension.value));
                 }

@@ -235,3 +235,26 @@ fn no_pattern_of_other_names_lets_a_control_character_pass() {
         refused(&server, "issue/web", &ask("root\0-dev"));
     }
 }
+
+#[test]
+fn malformed_empty_or_repeated_name_constraints_of_a_request_are_not_signed() {
+    let server = ready();
+    let good = vec![48, 7, 160, 5, 48, 3, 130, 1, b'a'];
+    for (what, values) in [
+        ("junk", vec![b"junk".to_vec()]),
+        ("no list", vec![vec![48, 0]]),
+        ("an empty list", vec![vec![48, 2, 160, 0]]),
+        ("a list twice", vec![[&[48, 14], &good[2..], &good[2..]].concat()]),
+        ("no mask", vec![vec![48, 10, 160, 8, 48, 6, 135, 4, 10, 0, 0, 0]]),
+        ("more after it", vec![[good.clone(), vec![0]].concat()]),
+        ("twice", vec![good.clone(), good.clone()]),
+    ] {
+        let one = |value| CustomExtension::from_oid_content(&[2, 5, 29, 30], value);
+        let csr = csr(|params| params.custom_extensions = values.into_iter().map(one).collect());
+        let mut ask = json!({"csr": csr, "use_csr_values": true});
+        let told = refused(&server, "root/sign-intermediate", &ask);
+        assert!(told.contains("name constraints"), "{what}: {told}");
+        ask["permitted_dns_domains"] = "a".into();
+        assert_eq!(extension(&write(&server, "root/sign-intermediate", &ask), "2.5.29.30"), good);
+    }
+}
