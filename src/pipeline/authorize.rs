@@ -117,7 +117,7 @@ impl Pipeline {
         caller: &Caller,
         identity: Option<&Arc<Identity>>,
     ) -> Result<Option<(Arc<policy::Acl>, String)>, Error> {
-        let (now, cache) = (txn.now(), Some(&self.acls));
+        let (now, cache) = (txn.now(), Some(&*self.acls));
         let is_below = request.namespace.starts_with(&caller.namespace);
         let Caller { home, namespace, policies, elsewhere, .. } = caller;
         if is_below && (elsewhere.is_empty() || caller.is_root) {

@@ -49,10 +49,10 @@ class Memory(Case):
         wait_for("reads to take memory", has_grown, seconds=120)
         wait_for("the memory of reads to go back", lambda: megabytes(node) < before + 8, seconds=90)
 
-    def test_a_node_lets_go_of_compiled_policies_that_are_needed_no_more(self):
-        cluster = Cluster(tempfile.mkdtemp(dir=self.folder), count=1)
+    def test_a_standby_that_reads_lets_go_of_compiled_policies_that_are_needed_no_more(self):
+        cluster = Cluster(tempfile.mkdtemp(dir=self.folder), count=2, more_configuration="disable_standby_reads = false\n")
         self.addCleanup(cluster.stop)
-        node = cluster.start().active()
+        [node] = cluster.start().standbys()
         rule = 'path "%s" { capabilities = ["read"] }\n'
         large = "".join(rule % f"{number:03000}" for number in range(200))
         self.expect(node.write("sys/policies/acl/large", {"policy": large}), 204)
