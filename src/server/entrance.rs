@@ -8,6 +8,7 @@ use tokio::time::Instant;
 
 use super::consensus::Role;
 use super::receipts::needs_receipt;
+use super::sent_on::{PROXY_NOTICES, SentOn};
 use super::service::{Service, is_at};
 use super::uploads::{SNAPSHOT, SNAPSHOT_FORCE, SNAPSHOT_LOAD, restores, with_body};
 use crate::cluster::{
@@ -22,25 +23,54 @@ use crate::secret::Secret;
 /// What listeners and other nodes talk to: they are bound before the node is there, because the
 /// node tells others where it listens.
 #[derive(Clone, Default)]
-pub struct Entrance(Arc<OnceLock<Arc<Service>>>);
+pub struct Entrance {
+    service: Arc<OnceLock<Arc<Service>>>,
+    starting: Arc<Starting>,
+}
+
+/// What happens before the node is there.
+struct Starting {
+    since: Instant,
+    sent_on: SentOn,
+}
+
+impl Default for Starting {
+    fn default() -> Self {
+        Self { since: Instant::now(), sent_on: SentOn::default() }
+    }
+}
 
 impl Entrance {
     /// From now on requests are served. Only the first call counts.
     pub fn open(&self, service: Arc<Service>) {
         // A second service would be a second node behind the same port.
-        drop(self.0.set(service));
+        self.service.get_or_init(|| service).sent_on.take_over(&self.starting.sent_on);
+    }
+
+    /// The answer while there is no service. A proxy that comes back waits for it, as at a sealed node;
+    /// the listeners bound how many do.
+    fn turn_away(&self, request: &Request) -> BoxFuture<'static, Answer> {
+        let left = PROXY_NOTICES.saturating_sub(self.starting.since.elapsed());
+        let comes_back =
+            request.known_as.is_some_and(|id| self.starting.sent_on.comes_back(id, left));
+        Box::pin(async move {
+            if comes_back {
+                tokio::time::sleep(left).await;
+            }
+            Err(Error::Unavailable("the node is starting".into())).into()
+        })
     }
 }
 
 impl Handler for Entrance {
     fn only_forwards(&self) -> bool {
-        self.0.get().is_some_and(|service| {
+        self.service.get().is_some_and(|service| {
             service.reader.get().is_none() && service.control.consensus.role() != Role::Active
         })
     }
 
     fn is_sealed(&self) -> bool {
-        self.0.get().is_some_and(|service| service.control.barrier.is_sealed())
+        self.service.get().is_some_and(|service| service.control.barrier.is_sealed())
     }
 
     fn body_rule(&self, path: &str) -> BodyRule {
@@ -57,45 +87,39 @@ impl Handler for Entrance {
     }
 
     fn handle(&self, request: Request, upload: Option<Upload>) -> BoxFuture<'static, Answer> {
-        let service = self.0.get().cloned();
+        let Some(service) = self.service.get().cloned() else { return self.turn_away(&request) };
         Box::pin(async move {
-            match (service, upload) {
-                (Some(service), Some(upload)) if restores(&request) => {
+            match upload {
+                Some(upload) if restores(&request) => {
                     Box::pin(service.restore(request, upload)).await
                 }
-                (Some(service), None) => service.answer(request).await,
-                (Some(service), Some(upload)) => match with_body(request, upload).await {
+                None => service.answer(request).await,
+                Some(upload) => match with_body(request, upload).await {
                     Ok(request) => service.answer(request).await,
                     Err(error) => Err(error).into(),
                 },
-                (None, _) => Err(Error::Unavailable("the node is starting".into())).into(),
             }
         })
     }
 
     fn lets_go(&self, path: &str, arrived: Instant) -> bool {
-        self.0.get().is_some_and(|service| service.lets_go(path, arrived))
+        self.service.get().is_some_and(|service| service.lets_go(path, arrived))
     }
 
     fn receipt(&self, path: &str, request_id: &str) -> Option<BoxFuture<'static, ()>> {
-        let service = self.0.get().filter(|_| needs_receipt(path))?.clone();
+        let service = self.service.get().filter(|_| needs_receipt(path))?.clone();
         Some(Box::pin(service.send_receipt(request_id.to_owned())))
     }
 
     fn metrics(&self, request: Request) -> BoxFuture<'static, Answer> {
-        let service = self.0.get().cloned();
-        Box::pin(async move {
-            match service {
-                Some(service) => service.open_metrics(request).await,
-                None => Err(Error::Unavailable("the node is starting".into())).into(),
-            }
-        })
+        let Some(service) = self.service.get().cloned() else { return self.turn_away(&request) };
+        Box::pin(async move { service.open_metrics(request).await })
     }
 }
 
 impl ForwardHandler for Entrance {
     fn handle(&self, forwarded: Forwarded) -> BoxFuture<'static, Outcome> {
-        let service = self.0.get().cloned();
+        let service = self.service.get().cloned();
         Box::pin(async move {
             match service {
                 Some(service) => service.take(forwarded).await,
@@ -105,7 +129,7 @@ impl ForwardHandler for Entrance {
     }
 
     fn upload(&self, forwarded: Forwarded, body: BodyChunks) -> BoxFuture<'static, Outcome> {
-        let service = self.0.get().cloned();
+        let service = self.service.get().cloned();
         Box::pin(async move {
             match service {
                 Some(service) => service.take_upload(forwarded, body).await,
@@ -121,7 +145,7 @@ impl Admits for Entrance {
         application: Application,
         token: Secret<String>,
     ) -> BoxFuture<'static, Result<Admission, JoinRefusal>> {
-        let service = self.0.get().cloned();
+        let service = self.service.get().cloned();
         Box::pin(async move {
             let service = service.ok_or(JoinRefusal::NotActive)?;
             service.admit(application, token).await
@@ -129,7 +153,7 @@ impl Admits for Entrance {
     }
 
     fn renew(&self, node: u64, request: Bytes) -> BoxFuture<'static, Result<Renewed, JoinRefusal>> {
-        let service = self.0.get().cloned();
+        let service = self.service.get().cloned();
         Box::pin(async move {
             let service = service.ok_or(JoinRefusal::NotActive)?;
             service.renew(node, request).await
@@ -142,7 +166,7 @@ impl Admits for Entrance {
         info: NodeInfo,
         shown: Shown,
     ) -> BoxFuture<'static, Result<(), JoinRefusal>> {
-        let service = self.0.get().cloned();
+        let service = self.service.get().cloned();
         Box::pin(async move {
             let service = service.ok_or(JoinRefusal::NotActive)?;
             service.note_move(node, info, shown).await

@@ -1,7 +1,7 @@
-//! Requests that a proxy was told to take to another node, because this one is sealed.
+//! Requests that a proxy was told to take to another node, because this one is sealed or still starting.
 
 use std::collections::BTreeSet;
-use std::sync::{Mutex, PoisonError};
+use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use crate::record::RequestId;
@@ -13,7 +13,7 @@ pub(super) struct SentOn(Mutex<BTreeSet<RequestId>>);
 impl SentOn {
     /// Whether this one was sent on before. `left` is what is left of that time.
     pub(super) fn comes_back(&self, id: RequestId, left: Duration) -> bool {
-        let mut sent = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut sent = self.lock();
         if left.is_zero() {
             sent.clear();
             return false;
@@ -25,6 +25,16 @@ impl SentOn {
             sent.insert(id);
         }
         false
+    }
+
+    /// Those of `earlier` count as sent on from here.
+    pub(super) fn take_over(&self, earlier: &Self) {
+        let mut earlier = std::mem::take(&mut *earlier.lock());
+        self.lock().append(&mut earlier);
+    }
+
+    fn lock(&self) -> MutexGuard<'_, BTreeSet<RequestId>> {
+        self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 

@@ -37,7 +37,7 @@ pub struct Service {
     held_max: usize,
     held: Semaphore,
     origin: Origin,
-    sent_on: SentOn,
+    pub(super) sent_on: SentOn,
     /// Answers reads while another node leads; empty where that is switched off.
     pub(super) reader: OnceLock<Arc<Pipeline>>,
 }

@@ -161,7 +161,7 @@ class Files(Case):
                 node.heads.clear()
             self.expect(front.write("kv/x"), 502)
             heads = [head for node in nodes for head in node.heads]
-            self.assertGreater(len(heads), 1)
+            self.assertGreaterEqual(len(heads), 6, "five may be lost between a node that restarts and one that ends")
             ids = {tuple(re.findall(r"(?im)^x-strongroom-request-id: (\S+)", head)) for head in heads}
             self.assertEqual([len(told) for told in ids], [1], "each try has the same id")
             seen |= ids

@@ -3,12 +3,15 @@
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 
+use futures_util::FutureExt as _;
 use futures_util::future::join_all;
 use serde_json::json;
 use strongroom::clock::{Clock as _, SystemClock};
+use strongroom::http::Handler as _;
 use strongroom::record::RequestId;
 use strongroom::request::{Error, Operation, Request};
 use strongroom::secret::Secret;
+use strongroom::server::Entrance;
 
 use super::{Node, founded, three, until};
 
@@ -96,4 +99,19 @@ async fn what_a_proxy_brings_back_to_a_node_just_sealed_waits_until_the_proxy_mu
         node.unseal(&share).await.unwrap();
     });
     answer.outcome.unwrap();
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn what_a_proxy_brings_back_waits_though_the_node_was_still_starting_at_its_first_visit() {
+    let (node, _, root) = founded().await;
+    node.write("sys/seal", &root, json!({})).await.unwrap();
+    let (entrance, made) = (Entrance::default(), SystemClock.now());
+    let waits = |number| {
+        let known_as = Some(RequestId::Proxied { made, id: [number; 16] });
+        let request = Request { path: "sys/mounts".into(), known_as, ..Request::default() };
+        entrance.handle(request, None).now_or_never().is_none()
+    };
+    assert_eq!([1, 2, 1].map(waits), [false, false, true]);
+    entrance.open(node.running.node.service.clone());
+    assert_eq!([2, 3].map(waits), [true, false]);
 }
