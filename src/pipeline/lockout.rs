@@ -63,6 +63,8 @@ struct Failures {
 struct Failed {
     count: u64,
     last: Timestamp,
+    /// When the count begins anew, by the terms of the last failure.
+    resets: Timestamp,
     /// Of one who is unknown; it may be over.
     locked_until: Option<Timestamp>,
 }
@@ -180,6 +182,12 @@ impl Lockouts {
         }
     }
 
+    /// Drops failures that neither count nor lock anyone out any more.
+    pub(super) fn sweep(&self, now: Timestamp) {
+        self.lock().known.sweep(now);
+        self.lock().unknown.sweep(now);
+    }
+
     /// When leadership ends.
     pub(super) fn clear(&self) {
         *self.lock() = Counted::default();
@@ -208,6 +216,7 @@ impl Failures {
         let before = self.forget(user);
         let counts = |failed: &Failed| {
             now.since(failed.last) < Duration::from_secs(reset_seconds)
+                && now < failed.resets
                 && failed.locked_until.is_none_or(|until| now < until)
         };
         let before = before.filter(counts);
@@ -219,7 +228,8 @@ impl Failures {
             self.by_user.remove(&oldest);
         }
         let user = bounded(user);
-        self.by_user.insert(user.clone(), Failed { count, last: now, locked_until });
+        let resets = now.plus(Duration::from_secs(reset_seconds));
+        self.by_user.insert(user.clone(), Failed { count, last: now, resets, locked_until });
         self.by_time.insert((now, user));
         count
     }
@@ -229,6 +239,15 @@ impl Failures {
         let failed = self.by_user.remove(&user)?;
         self.by_time.remove(&(failed.last, user));
         Some(failed)
+    }
+
+    fn sweep(&mut self, now: Timestamp) {
+        let over = self.by_user.extract_if(.., |_, failed| {
+            failed.resets <= now && failed.locked_until.is_none_or(|until| until <= now)
+        });
+        for (user, failed) in over {
+            self.by_time.remove(&(failed.last, user));
+        }
     }
 
     fn is_locked(&self, user: &User, now: Timestamp) -> bool {

@@ -282,10 +282,13 @@ impl Pipeline {
         Err(Error::Conflict)
     }
 
-    /// Drops compiled policies and entities that no request has needed since the last call. Blocks.
+    /// Drops compiled policies and entities that no request has needed since the last call, and what was
+    /// counted of clients and is over. Blocks.
     pub fn sweep_caches(&self) {
         self.acls.sweep();
         self.identities.sweep();
+        self.lockouts.sweep(self.clock.now());
+        self.limiter.sweep(self.clock.now());
     }
 
     /// Drops what is kept in memory: when leadership ends, and on seal.

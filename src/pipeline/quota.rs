@@ -145,6 +145,11 @@ impl Limiter {
         self.clients.lock().unwrap_or_else(PoisonError::into_inner).by_key.clear();
     }
 
+    /// Forgets clients whose interval is over, and who are not blocked.
+    pub(super) fn sweep(&self, now: Timestamp) {
+        self.clients.lock().unwrap_or_else(PoisonError::into_inner).sweep(now);
+    }
+
     /// `None` where there are no quotas: that costs one look at a revision.
     pub(super) fn quotas(&self, txn: &mut Txn) -> Result<Option<Arc<Quotas>>, Error> {
         let mut scope = txn.scope(ROOT_CORE);
@@ -279,15 +284,19 @@ impl Clients {
         Taken::Refused { wait, reset }
     }
 
+    fn sweep(&mut self, now: Timestamp) {
+        self.swept = now;
+        self.by_key.retain(|_, bucket| {
+            now < bucket.ends || bucket.blocked_until.is_some_and(|until| now < until)
+        });
+    }
+
     fn make_room(&mut self, now: Timestamp) {
         if self.by_key.len() < CLIENTS_MAX {
             return;
         }
         if self.swept.plus(SWEEP_PAUSE) <= now {
-            self.swept = now;
-            self.by_key.retain(|_, bucket| {
-                now < bucket.ends || bucket.blocked_until.is_some_and(|until| now < until)
-            });
+            self.sweep(now);
         }
         // Who comes from so many addresses is not stopped by a limit for each.
         while self.by_key.len() >= CLIENTS_MAX {

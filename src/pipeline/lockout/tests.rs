@@ -25,3 +25,17 @@ fn the_oldest_failure_makes_room() {
     assert!(failures.forget(&user(0)).is_none());
     assert!(failures.forget(&user(USERS_MAX)).is_some());
 }
+
+#[test]
+fn a_sweep_leaves_what_still_counts_or_locks_out() {
+    let mut failures = Failures::default();
+    for (number, reset_seconds) in [(0, 60), (1, 120), (2, 60)] {
+        failures.add(&user(number), Timestamp(0), reset_seconds);
+    }
+    failures.lock_out(&user(2), Timestamp(180_000));
+    for (now, gone) in [(59_999, 0), (60_000, 1), (179_999, 2), (180_000, 3)] {
+        failures.sweep(Timestamp(now));
+        assert!(failures.by_user.keys().cloned().eq((gone..3).map(user)), "{now}");
+        assert_eq!(failures.by_time.len(), 3 - gone);
+    }
+}

@@ -86,3 +86,15 @@ fn a_network_of_ipv6_is_one_client() {
         assert_eq!(of(remote), expected);
     }
 }
+
+#[test]
+fn a_sweep_leaves_who_is_counted_or_blocked() {
+    let mut clients = Clients::default();
+    for host in [1, 2, 2] {
+        clients.take(&limit(1.0, 3, 10), IpAddr::from([192, 0, 2, host]), Timestamp(0));
+    }
+    for (now, left) in [(2999, 2), (3000, 1), (9999, 1), (10_000, 0)] {
+        clients.sweep(Timestamp(now));
+        assert_eq!(clients.by_key.len(), left, "{now}");
+    }
+}
