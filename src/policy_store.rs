@@ -27,15 +27,20 @@ pub struct StoredPolicy {
     pub allow_slashes_in_identity_templates: bool,
 }
 
-/// A stored policy, parsed: what the cache keeps.
-struct Parsed(StoredPolicy, Policy);
+/// A stored policy, parsed, without its name and its text: what the cache keeps.
+struct Parsed(Policy);
 
 impl<'de> Deserialize<'de> for Parsed {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
         let stored = StoredPolicy::deserialize(deserializer)?;
         // The store knows the name; it is filled in where an ACL is made.
-        let policy = Policy::parse("", &stored.text).map_err(serde::de::Error::custom)?;
-        Ok(Self(stored, policy))
+        let mut policy = Policy::parse("", &stored.text).map_err(serde::de::Error::custom)?;
+        policy.rules.shrink_to_fit();
+        let template_limits = TemplateLimits {
+            allow_wildcards: stored.allow_wildcards_in_identity_templates,
+            allow_slashes: stored.allow_slashes_in_identity_templates,
+        };
+        Ok(Self(Policy { text: String::new(), warnings: Vec::new(), template_limits, ..policy }))
     }
 }
 
@@ -160,18 +165,13 @@ impl<'s, 't> PolicyStore<'s, 't> {
     }
 
     fn parsed(&mut self, name: &str) -> Result<Option<Arc<Parsed>>, Error> {
-        self.scope.get_shared(&key(name))
+        self.scope.get_weighed(&key(name), |parsed: &Parsed| size_of_val(&*parsed.0.rules))
     }
 }
 
 impl Parsed {
     fn named(&self, name: &str) -> Policy {
-        let Self(stored, policy) = self;
-        let template_limits = TemplateLimits {
-            allow_wildcards: stored.allow_wildcards_in_identity_templates,
-            allow_slashes: stored.allow_slashes_in_identity_templates,
-        };
-        Policy { name: name.to_owned(), template_limits, ..policy.clone() }
+        Policy { name: name.to_owned(), ..self.0.clone() }
     }
 }
 

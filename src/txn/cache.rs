@@ -101,9 +101,9 @@ impl RecordCache {
         key: Key,
         revision: Revision,
         value: Cached,
-        stored_bytes: usize,
+        value_bytes: usize,
     ) {
-        let bytes = ENTRY_BYTES_MIN + key.path().len() + stored_bytes * 2;
+        let bytes = ENTRY_BYTES_MIN + key.path().len() + value_bytes;
         let mut records = self.lock();
         if records.generation != generation || !records.admits(&key) {
             return;

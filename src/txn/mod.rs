@@ -349,6 +349,13 @@ impl Txn {
     where
         T: DeserializeOwned + Send + Sync + 'static,
     {
+        self.get_weighed(key, |_| 0)
+    }
+
+    fn get_weighed<T>(&mut self, key: Key, more_bytes: impl FnOnce(&T) -> usize) -> Result<Option<Arc<T>>, Error>
+    where
+        T: DeserializeOwned + Send + Sync + 'static,
+    {
         if self.written(&key).is_some() {
             return self
                 .get(key)?
@@ -372,13 +379,8 @@ impl Txn {
             return Ok(None);
         };
         let value = Arc::new(decode::<T>(&bytes)?);
-        self.cache.insert(
-            self.generation,
-            key,
-            stored.revision,
-            value.clone(),
-            bytes.expose().len(),
-        );
+        let value_bytes = bytes.expose().len() * 2 + more_bytes(&value);
+        self.cache.insert(self.generation, key, stored.revision, value.clone(), value_bytes);
         Ok(Some(value))
     }
 

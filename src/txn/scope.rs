@@ -214,6 +214,19 @@ impl<'t> Scope<'t> {
         self.txn.get_shared(key)
     }
 
+    /// As [`Self::get_shared`], of what grows by being parsed: the cache counts `more_bytes` for it, beyond
+    /// twice what is stored.
+    ///
+    /// # Errors
+    /// As [`Self::get`].
+    pub fn get_weighed<T>(&mut self, path: &str, more_bytes: impl FnOnce(&T) -> usize) -> Result<Option<Arc<T>>, Error>
+    where
+        T: DeserializeOwned + Send + Sync + 'static,
+    {
+        let key = self.key(path)?;
+        self.txn.get_weighed(key, more_bytes)
+    }
+
     /// As [`Self::get_shared`], of a number that only grows (0 where there is none), for whoever
     /// needs no more of it than that it stays below what `bound` makes of it, which is returned.
     /// A transaction that has acted outside may be committed though the number has changed.

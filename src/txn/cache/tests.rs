@@ -24,7 +24,7 @@ fn full_cache_drops_what_was_asked_for_longest_ago() {
     let cache = RecordCache::default();
     // Ten would fit but for their names. One that is replaced counts once.
     for number in (0..12).flat_map(|number| [number; 2]) {
-        cache.insert(0, key(number), Revision(1), Arc::new(()), PARSED_BYTES_MAX / 20);
+        cache.insert(0, key(number), Revision(1), Arc::new(()), PARSED_BYTES_MAX / 10);
         assert!(cache.get::<()>(&key(0), Revision(1)).is_some());
     }
     let kept = |number| cache.get::<()>(&key(number), Revision(1)).is_some();
@@ -36,7 +36,7 @@ fn full_cache_drops_what_was_asked_for_longest_ago() {
 /// Two are all that is kept unused.
 fn offer_half(cache: &RecordCache, number: usize, revision: u64) {
     let stored_bytes = (UNUSED_BYTES_MAX / 2 - ENTRY_BYTES_MIN - key(0).path().len()) / 2;
-    cache.insert(0, key(number), Revision(revision), Arc::new(()), stored_bytes);
+    cache.insert(0, key(number), Revision(revision), Arc::new(()), stored_bytes * 2);
 }
 
 /// Without asking for them.
