@@ -352,7 +352,11 @@ impl Txn {
         self.get_weighed(key, |_| 0)
     }
 
-    fn get_weighed<T>(&mut self, key: Key, more_bytes: impl FnOnce(&T) -> usize) -> Result<Option<Arc<T>>, Error>
+    fn get_weighed<T>(
+        &mut self,
+        key: Key,
+        more_bytes: impl FnOnce(&T) -> usize,
+    ) -> Result<Option<Arc<T>>, Error>
     where
         T: DeserializeOwned + Send + Sync + 'static,
     {

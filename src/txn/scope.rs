@@ -219,7 +219,11 @@ impl<'t> Scope<'t> {
     ///
     /// # Errors
     /// As [`Self::get`].
-    pub fn get_weighed<T>(&mut self, path: &str, more_bytes: impl FnOnce(&T) -> usize) -> Result<Option<Arc<T>>, Error>
+    pub fn get_weighed<T>(
+        &mut self,
+        path: &str,
+        more_bytes: impl FnOnce(&T) -> usize,
+    ) -> Result<Option<Arc<T>>, Error>
     where
         T: DeserializeOwned + Send + Sync + 'static,
     {

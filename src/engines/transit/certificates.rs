@@ -16,7 +16,7 @@ use x509_parser::prelude::FromDer as _;
 
 use super::hash::Hash;
 use super::key::Key;
-use super::material::{Material, Version, cannot, ed25519, failed, no_private_half, pem_of};
+use super::material::{Material, Version, cannot, failed, no_private_half, pem_of};
 use super::public::bits;
 use super::rsa::Scheme;
 use crate::framework::Call;
@@ -136,9 +136,7 @@ fn template(text: &str) -> Result<CertReq, Error> {
 fn public_key(version: &Version) -> Result<Vec<u8>, Error> {
     Ok(match &version.material {
         Material::Ecdsa(pair) => pair.asn1.public_key().as_der().map_err(failed)?.as_ref().to_vec(),
-        Material::Ed25519(seed) => {
-            ed25519(seed, None)?.public_key().as_der().map_err(failed)?.as_ref().to_vec()
-        }
+        Material::Ed25519(key) => key.pair.public_key().as_der().map_err(failed)?.as_ref().to_vec(),
         Material::Public(half) => half.der.clone(),
         Material::Rsa(rsa) => rsa.public_der.clone(),
         Material::Aead(..) | Material::Hmac(_) => return Err(cannot("certificates")),
@@ -157,9 +155,7 @@ fn signed(version: &Version, message: &[u8]) -> Result<(AlgorithmIdentifierOwned
             let signature = pair.asn1.sign(&SystemRandom::new(), message).map_err(failed)?;
             (oid, None, signature.as_ref().to_vec())
         }
-        Material::Ed25519(seed) => {
-            ("1.3.101.112", None, ed25519(seed, None)?.sign(message).as_ref().to_vec())
-        }
+        Material::Ed25519(key) => ("1.3.101.112", None, key.pair.sign(message).as_ref().to_vec()),
         Material::Rsa(rsa) => {
             let digest = Hash::Sha2_256.of(message);
             let signature = rsa.signing.sign(Scheme::Pkcs1v15(Some(Hash::Sha2_256)), &digest);

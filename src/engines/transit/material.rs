@@ -4,6 +4,8 @@
 //! XChaCha20-Poly1305 (draft-irtf-cfrg-xchacha-03), which it lacks, is RustCrypto's. `signature.rs` has
 //! what signs.
 
+use std::sync::Arc;
+
 use aws_lc_rs::encoding::{AsBigEndian as _, AsDer as _};
 use aws_lc_rs::rsa::{
     KeySize, OAEP_SHA256_MGF1SHA256, OaepPrivateDecryptingKey, OaepPublicEncryptingKey,
@@ -57,8 +59,7 @@ pub(super) struct Version {
 pub(super) enum Material {
     Aead(Box<Symmetric>),
     Ecdsa(Box<Ecdsa>),
-    /// The seed; the pair is made for each signature, because it may be derived.
-    Ed25519(Secret<Vec<u8>>),
+    Ed25519(Ed25519),
     Hmac(Secret<Vec<u8>>),
     Public(Box<PublicHalf>),
     Rsa(Box<Rsa>),
@@ -79,6 +80,12 @@ pub(super) struct Ecdsa {
     /// Two numbers of one length (RFC 7518, section 3.4).
     pub(super) jws: EcdsaKeyPair,
     pub(super) kind: Kind,
+}
+
+pub(super) struct Ed25519 {
+    seed: Secret<Vec<u8>>,
+    /// Of `seed` itself: to make one costs as much as a signature.
+    pub(super) pair: Arc<Ed25519KeyPair>,
 }
 
 pub(super) struct Rsa {
@@ -235,8 +242,9 @@ impl TryFrom<StoredVersion> for Version {
                 Material::Hmac(secret)
             }
             Kind::Ed25519 => {
-                Ed25519KeyPair::from_seed_unchecked(secret.expose()).map_err(|_| bad())?;
-                Material::Ed25519(secret)
+                let pair =
+                    Ed25519KeyPair::from_seed_unchecked(secret.expose()).map_err(|_| bad())?;
+                Material::Ed25519(Ed25519 { seed: secret, pair: Arc::new(pair) })
             }
             kind if kind.is_ecdsa() => {
                 let pair = |algorithm| {
@@ -275,6 +283,18 @@ impl Symmetric {
         };
         let key = derived(&self.secret, context);
         work(key.expose(), &Aead::new(self.kind, key.expose())?)
+    }
+}
+
+impl Ed25519 {
+    /// The pair itself, or what is derived of it for a context.
+    ///
+    /// # Errors
+    /// Where the library fails.
+    pub(super) fn pair_for(&self, context: Option<&[u8]>) -> Result<Arc<Ed25519KeyPair>, Error> {
+        let Some(context) = context else { return Ok(self.pair.clone()) };
+        let pair = Ed25519KeyPair::from_seed_unchecked(derived(&self.seed, context).expose());
+        pair.map(Arc::new).map_err(Error::internal)
     }
 }
 
@@ -368,8 +388,8 @@ impl Version {
     pub(super) fn public_key(&self, context: Option<&[u8]>) -> Result<Option<String>, Error> {
         Ok(match &self.material {
             Material::Aead(..) | Material::Hmac(_) => None,
-            Material::Ed25519(seed) => {
-                let pair = ed25519(seed, context)?;
+            Material::Ed25519(key) => {
+                let pair = key.pair_for(context)?;
                 Some(BASE64.encode(pair.public_key().as_ref()))
             }
             Material::Ecdsa(pair) => {
@@ -389,10 +409,10 @@ impl Version {
         match &self.material {
             Material::Aead(symmetric) => Ok(BASE64.encode(symmetric.secret.expose())),
             Material::Hmac(secret) => Ok(BASE64.encode(secret.expose())),
-            Material::Ed25519(seed) => {
+            Material::Ed25519(key) => {
                 // As Go's: the seed, then the public key.
-                let mut whole = seed.expose().clone();
-                whole.extend_from_slice(ed25519(seed, None)?.public_key().as_ref());
+                let mut whole = key.seed.expose().clone();
+                whole.extend_from_slice(key.pair.public_key().as_ref());
                 Ok(BASE64.encode(Secret::new(whole).expose()))
             }
             Material::Ecdsa(pair) => {
@@ -422,19 +442,6 @@ fn convergent_nonce(key: &[u8], plaintext: &[u8], extra: &Extra, nonce: &mut [u8
     for (byte, drawn) in nonce.iter_mut().zip(digest) {
         *byte = drawn;
     }
-}
-
-/// # Errors
-/// Where the seed is none.
-pub(super) fn ed25519(
-    seed: &Secret<Vec<u8>>,
-    context: Option<&[u8]>,
-) -> Result<Ed25519KeyPair, Error> {
-    let pair = match context {
-        Some(context) => Ed25519KeyPair::from_seed_unchecked(derived(seed, context).expose()),
-        None => Ed25519KeyPair::from_seed_unchecked(seed.expose()),
-    };
-    pair.map_err(Error::internal)
 }
 
 /// From a raw seed, Go's 64 bytes or PKCS#8.

@@ -7,7 +7,7 @@ use base64::engine::general_purpose::{STANDARD as BASE64, URL_SAFE_NO_PAD as BAS
 
 use super::hash::Hash;
 use super::kind::Kind;
-use super::material::{Material, Version, cannot, ed25519, failed, no_private_half};
+use super::material::{Material, Version, cannot, failed, no_private_half};
 use super::public::algorithm;
 use super::rsa::{RsaKey, Salt, Scheme};
 use crate::request::Error;
@@ -73,9 +73,9 @@ impl Version {
     pub(super) fn sign(&self, input: &[u8], manner: &Manner) -> Result<Vec<u8>, Error> {
         match &self.material {
             Material::Aead(..) | Material::Hmac(_) => Err(cannot("signing")),
-            Material::Ed25519(seed) => {
+            Material::Ed25519(key) => {
                 refuse_prehashed(manner)?;
-                let pair = ed25519(seed, manner.context.as_deref())?;
+                let pair = key.pair_for(manner.context.as_deref())?;
                 Ok(pair.sign(input).as_ref().to_vec())
             }
             Material::Ecdsa(pair) => {
@@ -110,9 +110,9 @@ impl Version {
     ) -> Result<bool, Error> {
         match &self.material {
             Material::Aead(..) | Material::Hmac(_) => Err(cannot("verification")),
-            Material::Ed25519(seed) => {
+            Material::Ed25519(key) => {
                 refuse_prehashed(manner)?;
-                let pair = ed25519(seed, manner.context.as_deref())?;
+                let pair = key.pair_for(manner.context.as_deref())?;
                 let public = UnparsedPublicKey::new(&signature::ED25519, pair.public_key());
                 Ok(public.verify(input, signature).is_ok())
             }
