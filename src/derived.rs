@@ -1,12 +1,22 @@
 //! A cache for what is derived from several records, bounded in bytes. Who uses a value checks that it still holds.
 
+use std::any::Any;
 use std::collections::BTreeMap;
 use std::ops::Bound;
-use std::sync::{Mutex, MutexGuard, PoisonError};
+use std::sync::{Mutex, MutexGuard, OnceLock, PoisonError};
 
 /// With a key go all that begin with it, so that a value may keep that of a shorter key alive without counting it.
 /// The newest value stays even if it alone is beyond `BYTES_MAX`.
 pub struct Derived<V, const BYTES_MAX: usize>(Mutex<Entries<V>>);
+
+/// One [`Derived`] of each type, made when it is first asked for: transactions carry them without knowing
+/// the types. A chain, as there are two, and it takes no lock.
+#[derive(Default)]
+pub struct DerivedCaches(OnceLock<(Box<dyn Swept>, Box<Self>)>);
+
+trait Swept: Any + Send + Sync {
+    fn sweep(&self);
+}
 
 struct Entries<V> {
     by_key: BTreeMap<String, Entry<V>>,
@@ -70,13 +80,31 @@ impl<V, const BYTES_MAX: usize> Derived<V, BYTES_MAX> {
         }
     }
 
-    /// On seal: values hold plaintext.
-    pub fn clear(&self) {
-        *self.lock() = Entries::default();
-    }
-
     fn lock(&self) -> MutexGuard<'_, Entries<V>> {
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
+
+impl<V: Send + 'static, const BYTES_MAX: usize> Swept for Derived<V, BYTES_MAX> {
+    fn sweep(&self) {
+        Self::sweep(self);
+    }
+}
+
+impl DerivedCaches {
+    pub fn of<V: Send + 'static, const BYTES_MAX: usize>(&self) -> &Derived<V, BYTES_MAX> {
+        let (first, others) =
+            self.0.get_or_init(|| (Box::new(Derived::<V, BYTES_MAX>::default()), Box::default()));
+        let first: &dyn Any = first.as_ref();
+        first.downcast_ref().unwrap_or_else(|| others.of())
+    }
+
+    /// [`Derived::sweep`] for each.
+    pub fn sweep(&self) {
+        if let Some((first, others)) = self.0.get() {
+            first.sweep();
+            others.sweep();
+        }
     }
 }
 

@@ -2,8 +2,6 @@
 
 mod cache;
 
-pub use cache::AclCache;
-
 use std::sync::Arc;
 
 use metrics::histogram;
@@ -117,7 +115,6 @@ impl<'s, 't> PolicyStore<'s, 't> {
         names: &[String],
         identity: Option<&Arc<Identity>>,
         now: Timestamp,
-        cache: Option<&AclCache>,
     ) -> Result<Arc<Acl>, Error> {
         if names.iter().any(|name| name == ROOT) {
             return Ok(Arc::new(Acl::root()));
@@ -129,6 +126,7 @@ impl<'s, 't> PolicyStore<'s, 't> {
             }
         }
         let named = || found.iter().map(|(name, parsed)| parsed.named(name)).collect();
+        let cache = self.scope.derived().of();
         Ok(cache::compiled(cache, (self.scope.home(), &found), named, identity, now))
     }
 
@@ -142,7 +140,6 @@ impl<'s, 't> PolicyStore<'s, 't> {
         sets: &[PolicySet<'_>],
         identity: Option<&Arc<Identity>>,
         now: Timestamp,
-        cache: Option<&AclCache>,
     ) -> Result<Arc<Acl>, Error> {
         let (mut found, mut places) = (Vec::new(), Vec::new());
         for set in sets {
@@ -161,6 +158,7 @@ impl<'s, 't> PolicyStore<'s, 't> {
             namespace: (*namespace).to_owned(),
             ..parsed.named(name)
         });
+        let cache = self.scope.derived().of();
         Ok(cache::compiled(cache, ("", &found), || named.clone().collect(), identity, now))
     }
 

@@ -28,6 +28,8 @@ pub struct Who {
     /// Every group, by its id as its namespace names it.
     pub all_groups: BTreeMap<String, Arc<Group>>,
     membership: Option<Arc<Membership>>,
+    /// Groups that were named on the way, but are gone, or whose bond is void.
+    passed_over: Vec<(String, Option<Arc<Group>>)>,
 }
 
 impl IdentityStore<'_, '_> {
@@ -36,51 +38,84 @@ impl IdentityStore<'_, '_> {
     ///
     /// # Errors
     /// Where the store cannot be read.
-    pub fn who(
-        &mut self,
-        entity: &str,
-        cache: Option<&WhoCache>,
-    ) -> Result<Option<Arc<Who>>, Error> {
+    pub fn who(&mut self, entity: &str) -> Result<Option<Arc<Who>>, Error> {
         let Some(entity) = self.entity_or_successor(entity)? else {
             return Ok(None);
         };
-        let membership = self.membership(&entity.id)?;
-        let mut direct_groups = BTreeSet::new();
-        let mut groups: BTreeMap<String, Arc<Group>> = BTreeMap::new();
-        let mut open = Vec::new();
-        for (id, bond) in membership.iter().flat_map(|membership| &membership.groups) {
-            if let Some(group) = self.group_at(id)?
-                && is_bound(&entity, &group, bond)
-            {
-                direct_groups.insert(id.clone());
-                open.push((id.clone(), group));
-            }
-        }
-        while let Some((id, group)) = open.pop() {
-            if groups.contains_key(&id) {
-                continue;
-            }
-            for parent in &group.parents {
-                let parent = self.seen_here(&id, parent);
-                if !groups.contains_key(&parent)
-                    && let Some(found) = self.group_at(&parent)?
-                {
-                    open.push((parent, found));
-                }
-            }
-            groups.insert(id, group);
-        }
-        if let Some(known) = cache.and_then(|cache| cache.get(&entity.id, |who| Some(who.clone())))
-            && known.is_of(&entity, &membership, &groups)
+        if let Some(known) = self.cache().get(&entity.id, |who| Some(who.clone()))
+            && Arc::ptr_eq(&known.entity, &entity)
+            && self.has_same_groups(&known)?
         {
             return Ok(Some(known));
         }
-        let who = Arc::new(Who::new(entity, membership, direct_groups, groups));
-        if let Some(cache) = cache {
-            cache.insert(who.entity.id.clone(), who.clone(), who.bytes());
-        }
+        let who = Arc::new(self.walk(entity)?);
+        self.cache().insert(who.entity.id.clone(), who.clone(), who.bytes());
         Ok(Some(who))
     }
+
+    /// As [`Self::who`], and not kept: whoever reads all entities pushes out none that makes requests.
+    ///
+    /// # Errors
+    /// Where the store cannot be read.
+    pub fn who_once(&mut self, entity: &str) -> Result<Option<Who>, Error> {
+        self.entity_or_successor(entity)?.map(|entity| self.walk(entity)).transpose()
+    }
+
+    fn cache(&self) -> &WhoCache {
+        self.scope.derived().of()
+    }
+
+    /// Reads all that [`Self::walk`] read: where each is the very same, another walk would end alike.
+    fn has_same_groups(&mut self, known: &Who) -> Result<bool, Error> {
+        if !is_same(self.membership(&known.entity.id)?.as_ref(), known.membership.as_ref()) {
+            return Ok(false);
+        }
+        let groups = known.all_groups.iter().map(|(id, group)| (id, Some(group)));
+        let passed_over = known.passed_over.iter().map(|(id, group)| (id, group.as_ref()));
+        for (id, then) in groups.chain(passed_over) {
+            if !is_same(self.group_at(id)?.as_ref(), then) {
+                return Ok(false);
+            }
+        }
+        Ok(true)
+    }
+
+    fn walk(&mut self, entity: Arc<Entity>) -> Result<Who, Error> {
+        let membership = self.membership(&entity.id)?;
+        let mut direct_groups = BTreeSet::new();
+        let mut groups: BTreeMap<String, Arc<Group>> = BTreeMap::new();
+        let (mut open, mut passed_over) = (Vec::new(), Vec::new());
+        for (id, bond) in membership.iter().flat_map(|membership| &membership.groups) {
+            match self.group_at(id)? {
+                Some(group) if is_bound(&entity, &group, bond) => {
+                    direct_groups.insert(id.clone());
+                    groups.insert(id.clone(), group.clone());
+                    open.push((id.clone(), group));
+                }
+                other => passed_over.push((id.clone(), other)),
+            }
+        }
+        while let Some((id, group)) = open.pop() {
+            for parent in &group.parents {
+                let parent = self.seen_here(&id, parent);
+                if groups.contains_key(&parent) {
+                    continue;
+                }
+                match self.group_at(&parent)? {
+                    Some(found) => {
+                        groups.insert(parent.clone(), found.clone());
+                        open.push((parent, found));
+                    }
+                    None => passed_over.push((parent, None)),
+                }
+            }
+        }
+        Ok(Who { passed_over, ..Who::new(entity, membership, direct_groups, groups) })
+    }
+}
+
+fn is_same<T>(one: Option<&Arc<T>>, other: Option<&Arc<T>>) -> bool {
+    one.map(Arc::as_ptr) == other.map(Arc::as_ptr)
 }
 
 impl Who {
@@ -139,6 +174,7 @@ impl Who {
             elsewhere,
             all_groups,
             membership,
+            passed_over: Vec::new(),
         }
     }
 
@@ -150,18 +186,6 @@ impl Who {
         sanitize_names(token_policies.iter().chain(&self.policies))
     }
 
-    fn is_of(
-        &self,
-        entity: &Arc<Entity>,
-        membership: &Option<Arc<Membership>>,
-        groups: &BTreeMap<String, Arc<Group>>,
-    ) -> bool {
-        Arc::ptr_eq(&self.entity, entity)
-            && self.membership.as_ref().map(Arc::as_ptr) == membership.as_ref().map(Arc::as_ptr)
-            && self.all_groups.len() == groups.len()
-            && self.all_groups.values().zip(groups.values()).all(|(a, b)| Arc::ptr_eq(a, b))
-    }
-
     /// In memory, roughly. Metadata is there twice: in its record, and for templates.
     fn bytes(&self) -> usize {
         let aliases = self.entity.aliases.iter();
@@ -169,8 +193,8 @@ impl Who {
             .flat_map(|alias| [&alias.metadata, &alias.custom_metadata])
             .chain(self.all_groups.values().map(|group| &group.metadata))
             .chain([&self.entity.metadata]);
-        let records =
-            (1 + self.entity.aliases.len()) * RECORD_BYTES + self.all_groups.len() * GROUP_BYTES;
+        let records = (1 + self.entity.aliases.len()) * RECORD_BYTES
+            + (self.all_groups.len() + self.passed_over.len()) * GROUP_BYTES;
         let texts = metadata.flatten().flat_map(|(key, value)| [key, value]);
         let texts = texts.chain(&self.policies).chain(self.elsewhere.values().flatten());
         records + 2 * texts.map(|text| size_of::<String>() + text.len()).sum::<usize>()
@@ -179,7 +203,7 @@ impl Who {
 
 /// Entities that made requests lately, by their ids, each good while every record that it was made of is the
 /// very same. Some 20,000 fit that have an alias and a group.
-pub type WhoCache = Derived<Arc<Who>, { 64 << 20 }>;
+type WhoCache = Derived<Arc<Who>, { 64 << 20 }>;
 
 /// Of an entity or an alias: ids, name, and places in maps.
 const RECORD_BYTES: usize = 1024;

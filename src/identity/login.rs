@@ -2,9 +2,9 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use super::IdentityStore;
 use super::members::is_bound;
 use super::records::{Alias, Entity, bond};
-use super::{IdentityStore, WhoCache};
 use crate::clock::Timestamp;
 use crate::request::{Auth, Error};
 use crate::rng::Rng;
@@ -65,12 +65,12 @@ impl IdentityStore<'_, '_> {
     ///
     /// # Errors
     /// [`Error::Denied`] where the entity is disabled or gone.
-    pub fn tell(&mut self, auth: &mut Auth, cache: Option<&WhoCache>) -> Result<(), Error> {
+    pub fn tell(&mut self, auth: &mut Auth) -> Result<(), Error> {
         auth.policies.clone_from(&auth.token_policies);
         if auth.entity_id.is_empty() {
             return Ok(());
         }
-        let who = self.who(&auth.entity_id, cache)?;
+        let who = self.who(&auth.entity_id)?;
         let who = who.filter(|who| !who.entity.disabled).ok_or(Error::Denied)?;
         auth.policies = who.with(&auth.token_policies);
         auth.identity_policies.clone_from(&who.policies);

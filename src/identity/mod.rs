@@ -15,7 +15,7 @@ mod merge;
 mod records;
 mod unmount;
 
-pub use effective::{Who, WhoCache};
+pub use effective::Who;
 pub use elsewhere::{GroupPolicyMode, bare};
 pub use groups::GroupChange;
 pub use limits::{check_custom_metadata, check_metadata, check_name, check_policies};

@@ -57,14 +57,14 @@ impl Pipeline {
         if verdict.refusal.is_some() {
             return Ok(verdict);
         }
-        let Ok(identity) = self.identity(txn, known)? else {
+        let Ok(identity) = Self::identity(txn, known)? else {
             return Ok(Verdict::denied(verdict.spent));
         };
         known.operation = self.operation(txn, request, known.caller.as_ref(), target).await?;
         let Some(caller) = &mut known.caller else {
             return Ok(verdict);
         };
-        let Some((acl, base)) = self.acl_of(txn, request, caller, identity.as_ref())? else {
+        let Some((acl, base)) = Self::acl_of(txn, request, caller, identity.as_ref())? else {
             return Ok(Verdict::denied(verdict.spent));
         };
         drop(fetched);
@@ -111,19 +111,18 @@ impl Pipeline {
     /// What the caller may do, and with which path those in it begin: policies are a namespace's,
     /// and so are the paths in them. `None`: nothing of theirs is for the request's namespace.
     fn acl_of(
-        &self,
         txn: &mut Txn,
         request: &Request,
         caller: &Caller,
         identity: Option<&Arc<Identity>>,
     ) -> Result<Option<(Arc<policy::Acl>, String)>, Error> {
-        let (now, cache) = (txn.now(), Some(&*self.acls));
+        let now = txn.now();
         let is_below = request.namespace.starts_with(&caller.namespace);
         let Caller { home, namespace, policies, elsewhere, .. } = caller;
         if is_below && (elsewhere.is_empty() || caller.is_root) {
             let acl = txn
                 .core()
-                .core_of(home, |core| PolicyStore::new(core).acl(policies, identity, now, cache))?;
+                .core_of(home, |core| PolicyStore::new(core).acl(policies, identity, now))?;
             return Ok(Some((acl, namespace.clone())));
         }
         if !is_below && !elsewhere.iter().any(|of| request.namespace.starts_with(&of.namespace)) {
@@ -133,7 +132,7 @@ impl Pipeline {
         if is_below {
             sets.push(PolicySet { home, namespace, names: policies });
         }
-        let acl = PolicyStore::new(&mut txn.core()).acl_of_all(&sets, identity, now, cache)?;
+        let acl = PolicyStore::new(&mut txn.core()).acl_of_all(&sets, identity, now)?;
         Ok(Some((acl, String::new())))
     }
 
@@ -162,14 +161,13 @@ impl Pipeline {
         let access = found.map_or(Access::Policy, |found| found.access);
         self.identify(&mut txn, request, known, access)?;
         // Whether the entity may still do anything is nothing that an answer depends on.
-        drop(self.identity(&mut txn, known)?);
+        drop(Self::identity(&mut txn, known)?);
         Ok(())
     }
 
     /// Adds to the caller what their entity has, and returns it for templates. The inner error:
     /// the entity is disabled or gone, and with it all that its tokens may do.
     fn identity(
-        &self,
         txn: &mut Txn,
         known: &mut Known,
     ) -> Result<Result<Option<Arc<Identity>>, Error>, Error> {
@@ -181,7 +179,7 @@ impl Pipeline {
         }
         let found = txn.core().core_of(&caller.home, |core| {
             let mut identities = IdentityStore::new(core);
-            let who = identities.who(&caller.entity_id, Some(&self.identities))?;
+            let who = identities.who(&caller.entity_id)?;
             let Some(who) = who.filter(|who| !who.entity.disabled) else {
                 return Ok(None);
             };

@@ -251,7 +251,7 @@ impl Pipeline {
         {
             identities.refresh_groups(&entity.id, &found.mount_accessor, names)?;
         }
-        identities.tell(&mut auth, None)?;
+        identities.tell(&mut auth)?;
         let warnings = granted.warning.into_iter().collect();
         Ok(Reply { auth: Some(auth.into()), warnings, ..Reply::default() })
     }

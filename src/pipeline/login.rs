@@ -81,7 +81,7 @@ impl Pipeline {
             };
             auth.entity_id = identities.log_in(self.rng.as_ref(), now, login)?;
         }
-        identities.tell(auth, Some(&self.identities))
+        identities.tell(auth)
     }
 }
 

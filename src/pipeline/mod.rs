@@ -32,10 +32,8 @@ use crate::auth::token::TokenStore;
 use crate::barrier::{Barrier, Pasts};
 use crate::clock::Clock;
 use crate::framework::{Context, Needs, TtlLimits};
-use crate::identity::WhoCache;
 use crate::log::ReplicatedLog;
 use crate::namespace;
-use crate::policy_store::AclCache;
 use crate::record::{Applied, Contested, LockMode, RequestId};
 use crate::request::{Caller, Error, Operation, Question, Reply, Request};
 use crate::rng::Rng;
@@ -68,9 +66,7 @@ pub struct Pipeline {
     /// What is loaded of an earlier time.
     past: Arc<Pasts>,
     value_bytes_max: usize,
-    acls: Arc<AclCache>,
     limiter: quota::Limiter,
-    identities: Arc<WhoCache>,
     lockouts: Lockouts,
     places: lease_quota::Places,
     measured: Measured,
@@ -131,9 +127,7 @@ impl Pipeline {
             namespaces: namespace::Places::default(),
             past: Arc::default(),
             value_bytes_max,
-            acls: Arc::default(),
             limiter: quota::Limiter::default(),
-            identities: Arc::default(),
             lockouts: Lockouts::default(),
             places: lease_quota::Places::default(),
             measured: Measured::default(),
@@ -282,11 +276,8 @@ impl Pipeline {
         Err(Error::Conflict)
     }
 
-    /// Drops compiled policies and entities that no request has needed since the last call, and what was
-    /// counted of clients and is over. Blocks.
-    pub fn sweep_caches(&self) {
-        self.acls.sweep();
-        self.identities.sweep();
+    /// Drops what was counted of clients and is over. Blocks.
+    pub fn sweep_counts(&self) {
         self.lockouts.sweep(self.clock.now());
         self.limiter.sweep(self.clock.now());
     }
@@ -294,8 +285,6 @@ impl Pipeline {
     /// Drops what is kept in memory: when leadership ends, and on seal.
     pub fn forget(&self) {
         self.router.close_all();
-        self.acls.clear();
-        self.identities.clear();
         self.lockouts.clear();
         self.audit.close();
         self.once.forget();

@@ -24,13 +24,7 @@ impl Pipeline {
             ttl: self.ttl,
             value_bytes_max: self.value_bytes_max,
         });
-        // One bound and one sweep for both.
-        Self {
-            reads_only: true,
-            acls: self.acls.clone(),
-            identities: self.identities.clone(),
-            ..reader
-        }
+        Self { reads_only: true, ..reader }
     }
 
     /// Whether it is worth a try, which begins with a question to the leader: writes are not to wait for that.

@@ -9,11 +9,11 @@ use crate::policy::{Acl, Policy};
 use crate::request::Identity;
 
 /// Compiled sets of policies, by [`set_key`]; an entity's has its id behind that. Some 200,000 rules fit.
-pub type AclCache = Derived<Compiled, { 128 << 20 }>;
+type AclCache = Derived<Compiled, { 128 << 20 }>;
 
 /// Good while each part of its origin is the very one that it was made of. Keys that are written alike
 /// therefore take each other's place, and no more.
-pub struct Compiled {
+pub(super) struct Compiled {
     origin: Origin,
     acl: Arc<Acl>,
 }
@@ -29,14 +29,13 @@ type Set<'s> = (&'s str, &'s [(&'s str, Arc<Parsed>)]);
 
 /// `named` gives the set's policies, where they have to be compiled.
 pub(super) fn compiled(
-    cache: Option<&AclCache>,
+    cache: &AclCache,
     set: Set<'_>,
     named: impl Fn() -> Vec<Policy>,
     identity: Option<&Arc<Identity>>,
     now: Timestamp,
 ) -> Arc<Acl> {
     let whole = || Acl::compile(&named(), identity.map(Arc::as_ref), now);
-    let Some(cache) = cache else { return Arc::new(whole()) };
     let keep = |key, origin, acl: Acl| {
         let acl = Arc::new(acl);
         cache.insert(key, Compiled { origin, acl: acl.clone() }, acl.bytes());

@@ -12,7 +12,7 @@ use crate::pipeline::Pipeline;
 pub(super) async fn sweep_caches(control: Arc<Control>, pipeline: Arc<Pipeline>) {
     let caches = move || {
         pipeline.barrier.sweep_cache();
-        pipeline.sweep_caches();
+        pipeline.sweep_counts();
     };
     sweep_every(PAUSE, caches, &control.past, || control.now()).await;
 }

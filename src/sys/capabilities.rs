@@ -104,11 +104,11 @@ impl Grants {
             };
             let (identity, mut store) = (identity.as_ref(), PolicyStore::new(core));
             if elsewhere.is_empty() || names.iter().any(|name| name == ROOT) {
-                return Ok((store.acl(&names, identity, now, None)?, namespace));
+                return Ok((store.acl(&names, identity, now)?, namespace));
             }
             let mut sets: Vec<PolicySet<'_>> = elsewhere.iter().map(PolicySet::of).collect();
             sets.push(PolicySet { home: holder.home, namespace: &namespace, names: &names });
-            Ok((store.acl_of_all(&sets, identity, now, None)?, String::new()))
+            Ok((store.acl_of_all(&sets, identity, now)?, String::new()))
         })?;
         Ok(Self { acl, here, home })
     }
@@ -203,7 +203,7 @@ impl<'h> Holder<'h> {
         }
         call.storage.core_of(self.home, |core| {
             let mut identities = IdentityStore::new(core);
-            let who = identities.who(self.entity_id, None)?;
+            let who = identities.who(self.entity_id)?;
             let Some(who) = who.filter(|who| !who.entity.disabled) else {
                 return Ok(None);
             };

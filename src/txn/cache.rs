@@ -6,6 +6,7 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use lru::LruCache;
 
 use super::Listing;
+use crate::derived::DerivedCaches;
 use crate::key::Key;
 use crate::record::Revision;
 
@@ -36,6 +37,8 @@ struct Records {
     names_bytes: usize,
     /// Raised by every clearing: what a transaction of before it has parsed is not kept.
     generation: u64,
+    /// Replaced by every clearing: what a transaction of before it derives goes when that ends.
+    derived: Arc<DerivedCaches>,
 }
 
 struct Parsed {
@@ -68,9 +71,10 @@ impl RecordCache {
         *records = Records { generation: records.generation + 1, ..Records::default() };
     }
 
-    /// Of what is kept from now on; see [`Self::insert`].
-    pub(super) fn generation(&self) -> u64 {
-        self.lock().generation
+    /// The generation of what is kept from now on (see [`Self::insert`]), and what is derived of that.
+    pub(super) fn current(&self) -> (u64, Arc<DerivedCaches>) {
+        let records = self.lock();
+        (records.generation, records.derived.clone())
     }
 
     pub(super) fn get<T: Send + Sync + 'static>(
@@ -120,9 +124,10 @@ impl RecordCache {
         }
     }
 
-    /// Drops records that nobody has asked for since the last sweep, and listings that nobody has for
+    /// Drops records and derived values that nobody has asked for since the last sweep, and listings that nobody has for
     /// several, until few are left. May take a tenth of a second, in which requests go on.
     pub fn sweep(&self) {
+        self.current().1.sweep();
         // Each is freed without the lock.
         std::iter::from_fn(|| self.lock().take_unused()).for_each(drop);
         std::iter::from_fn(|| self.lock().take_unused_listing()).for_each(drop);
@@ -222,6 +227,7 @@ impl Default for Records {
             doorkeeper: Doorkeeper::default(),
             names_bytes: 0,
             generation: 0,
+            derived: Arc::default(),
         }
     }
 }

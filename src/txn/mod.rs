@@ -24,6 +24,7 @@ use bytes::Bytes;
 use serde::de::DeserializeOwned;
 
 use crate::clock::Timestamp;
+use crate::derived::DerivedCaches;
 use crate::key::Key;
 use crate::record::{Directory, Leadership, Moment, Revision, SystemKey};
 use crate::request::Error;
@@ -115,6 +116,7 @@ pub struct Txn {
     cache: Arc<RecordCache>,
     /// Of the cache, when this began.
     generation: u64,
+    derived: Arc<DerivedCaches>,
     leadership: Leadership,
     time: Timestamp,
     /// Before anything was read.
@@ -148,10 +150,12 @@ impl Txn {
         leadership: Leadership,
         time: Timestamp,
     ) -> Self {
+        let (generation, derived) = cache.current();
         Self {
             begun: snapshot.now(),
             snapshot,
-            generation: cache.generation(),
+            generation,
+            derived,
             cache,
             leadership,
             time,

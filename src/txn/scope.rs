@@ -8,6 +8,7 @@ use serde::de::DeserializeOwned;
 use super::directories::Wanted;
 use super::{Afterwards, Listing, Txn, Write, decode};
 use crate::clock::Timestamp;
+use crate::derived::DerivedCaches;
 use crate::key::Key;
 use crate::record::{Leadership, Revision, SystemKey};
 use crate::request::Error;
@@ -94,6 +95,11 @@ impl<'t> Scope<'t> {
     /// The transaction's time, see [`Txn::now`].
     pub fn now(&self) -> Timestamp {
         self.txn.now()
+    }
+
+    /// What this node has made of several records, in whatever namespace. Dropped on seal.
+    pub fn derived(&self) -> &DerivedCaches {
+        &self.txn.derived
     }
 
     /// Another part of the namespace, in the same transaction. `below` ends in a slash.

@@ -50,7 +50,7 @@ const LAYERS: &[(&str, &[&str])] = &[
     ),
     ("log", &["record", "store"]),
     ("policy", &["clock", "duration", "hcl", "request"]),
-    ("txn", &["clock", "key", "record", "request", "rng", "secret"]),
+    ("txn", &["clock", "derived", "key", "record", "request", "rng", "secret"]),
     ("mount_table", &["mount", "request", "text", "txn"]),
     ("namespace", &["record", "request", "txn"]),
     (

@@ -151,7 +151,7 @@ fn create_under(
     let new = NewToken { entry, id };
     let (token, entry) = TokenStore::new(&mut call.storage).create(rng, now, new)?;
     let mut auth = auth(&entry, token.expose().clone(), entry.ttl);
-    IdentityStore::new(&mut call.storage).tell(&mut auth, None)?;
+    IdentityStore::new(&mut call.storage).tell(&mut auth)?;
     Ok(Reply { auth: Some(auth.into()), warnings, ..Reply::default() })
 }
 

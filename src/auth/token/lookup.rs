@@ -68,7 +68,7 @@ fn describe(call: &mut Call<'_>, found: &Named) -> Result<Reply, Error> {
     let own = call.storage.core_of(&home, |core| {
         if !entry.entity_id.is_empty()
             && !entry.no_identity_policies
-            && let Some(who) = IdentityStore::new(core).who(&entry.entity_id, None)?
+            && let Some(who) = IdentityStore::new(core).who(&entry.entity_id)?
         {
             of_identity.clone_from(&who.policies);
             for of in IdentityStore::new(core).policies_elsewhere(&who)? {

@@ -116,7 +116,7 @@ pub fn renew_created(
     let entry = TokenEntry { period: terms.period, ..entry.clone() };
     let renewed = TokenStore::new(core).extend(name, &entry, granted.ttl, now)?;
     let mut auth = auth(&renewed, token.to_owned(), granted.ttl);
-    IdentityStore::new(core).tell(&mut auth, None)?;
+    IdentityStore::new(core).tell(&mut auth)?;
     let warnings = granted.warning.into_iter().collect();
     Ok(Reply { auth: Some(auth.into()), warnings, ..Reply::default() })
 }

@@ -221,8 +221,8 @@ impl<'s, 't> TokenStore<'s, 't> {
             return Ok(true);
         }
         if !entry.entity_id.is_empty() {
-            let who = IdentityStore::new(self.scope).who(&entry.entity_id, None)?;
-            if who.is_none_or(|who| who.entity.disabled) {
+            let entity = IdentityStore::new(self.scope).entity_or_successor(&entry.entity_id)?;
+            if entity.is_none_or(|entity| entity.disabled) {
                 return Ok(false);
             }
         }

@@ -98,7 +98,7 @@ pub(super) fn alias_in_brief(alias: &Alias, mounts: &Mounts) -> Value {
 /// Where the store cannot be read.
 pub(super) fn entity(core: &mut Scope<'_>, entity: &Entity) -> Result<Map<String, Value>, Error> {
     let mounts = Mounts::of(core, &entity.aliases)?;
-    let who = IdentityStore::new(core).who(&entity.id, None)?.ok_or(Error::NotFound)?;
+    let who = IdentityStore::new(core).who_once(&entity.id)?.ok_or(Error::NotFound)?;
     let of = |alias_: &Alias| Value::Object(alias(alias_, &entity.id, &mounts));
     let all = who.all_groups.keys();
     let inherited = all.clone().filter(|id| !who.direct_groups.contains(*id));

@@ -17,7 +17,7 @@ impl Asker {
             vec![policy.named("p")]
         };
         let found = [("p", policy.clone())];
-        let acl = compiled(Some(&self.cache), ("root", &found), named, Some(who), Timestamp(now));
+        let acl = compiled(&self.cache, ("root", &found), named, Some(who), Timestamp(now));
         acl.capabilities(path) == ["read"]
     }
 }

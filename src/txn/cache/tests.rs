@@ -8,14 +8,14 @@ fn key(number: usize) -> Key {
 #[test]
 fn what_was_parsed_before_the_cache_was_dropped_is_not_kept() {
     let cache = RecordCache::default();
-    let before = cache.generation();
+    let before = cache.current().0;
     cache.insert(before, key(1), Revision(1), Arc::new(1_u8), 1);
     assert_eq!(cache.get::<u8>(&key(1), Revision(1)).as_deref(), Some(&1));
     assert_eq!(cache.get::<u8>(&key(1), Revision(2)), None);
     cache.clear();
     cache.insert(before, key(1), Revision(1), Arc::new(1_u8), 1);
     assert_eq!(cache.get::<u8>(&key(1), Revision(1)), None);
-    cache.insert(cache.generation(), key(1), Revision(1), Arc::new(1_u8), 1);
+    cache.insert(cache.current().0, key(1), Revision(1), Arc::new(1_u8), 1);
     assert!(cache.get::<u8>(&key(1), Revision(1)).is_some());
 }
 
@@ -79,7 +79,7 @@ fn listings_are_kept_while_there_is_room() {
     let cache = RecordCache::default();
     let kept = |directory: &str| cache.listing(directory).map(|listing| listing.lines().count());
     let keep = |directory: &str, names: &[&str]| {
-        cache.insert_listing(cache.generation(), directory, Arc::new(listing_of(names)));
+        cache.insert_listing(cache.current().0, directory, Arc::new(listing_of(names)));
     };
     let short = ["a", "b"];
     let bytes_of = |names: &[&str]| ENTRY_BYTES_MIN + "a/".len() + listing_of(names).bytes();
@@ -95,7 +95,7 @@ fn listings_are_kept_while_there_is_room() {
     assert_eq!((kept("a/"), kept("b/")), (Some(2), Some(1)));
     keep("c/", &short[..1]);
     assert_eq!((kept("a/"), kept("b/"), kept("c/")), (None, Some(1), Some(1)));
-    let before = cache.generation();
+    let before = cache.current().0;
     cache.clear();
     cache.insert_listing(before, "b/", Arc::new(listing_of(&short)));
     keep("a/", &short);
@@ -130,4 +130,27 @@ fn long_names_of_empty_directories_count_against_the_bound() {
         cache.insert_listing(0, &letter.repeat(NAMES_BYTES_MAX / 3), Arc::new(Listing::EMPTY));
     }
     assert_eq!(cache.lock().by_directory.len(), 2);
+}
+
+#[test]
+fn what_is_derived_is_shared_by_its_type_until_it_is_swept_or_dropped() {
+    let cache = RecordCache::default();
+    let derive = |caches: &DerivedCaches| {
+        caches.of::<u8, { usize::MAX }>().insert("key".into(), 1, UNUSED_BYTES_MAX);
+        caches.of::<u16, { usize::MAX }>().insert("key".into(), 2, UNUSED_BYTES_MAX);
+    };
+    let found = || {
+        let (_, caches) = cache.current();
+        let second = caches.of::<u16, { usize::MAX }>().get("key", |value| Some(*value));
+        (caches.of::<u8, { usize::MAX }>().get("key", |value| Some(*value)), second)
+    };
+    let (_, before) = cache.current();
+    derive(&before);
+    assert_eq!(found(), (Some(1), Some(2)));
+    cache.sweep();
+    cache.sweep();
+    assert_eq!(found(), (None, None));
+    cache.clear();
+    derive(&before);
+    assert_eq!(found(), (None, None), "of a request that was under way at the seal");
 }

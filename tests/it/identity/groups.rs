@@ -261,3 +261,38 @@ fn two_groups_cannot_close_a_circle_together() {
     let answer = line(server.write("identity/group/name/a", &json!({"member_group_ids": [b]})));
     assert!(answer.contains("cyclic relationship"), "{answer}");
 }
+
+/// Between two questions one record changes, so that each kind is seen to be checked.
+#[test]
+fn capabilities_follow_every_record_that_they_were_made_of() {
+    let server = server();
+    let rule = |capability| {
+        let path = "kv/{{identity.groups.names.x.metadata.floor}}";
+        json!({"policy": format!("path \"{path}\" {{ capabilities = [\"{capability}\"] }}")})
+    };
+    server.write("sys/policies/acl/px", &rule("read")).unwrap();
+    let group =
+        json!({"name": "x", "type": "external", "policies": "px", "metadata": {"floor": "3"}});
+    let id = write(&server, "identity/group", &group);
+    let named = |name| json!({"name": name, "mount_accessor": ACCESSOR, "canonical_id": id});
+    let alias = write(&server, "identity/group-alias", &named("dev"));
+    let (group, alias) =
+        (format!("identity/group/id/{id}"), format!("identity/group-alias/id/{alias}"));
+    let ann = log_in(&server, "ann", &json!({"groups": ["dev"]}));
+    let question = json!({"token": ann.client_token, "path": "kv/3"});
+    let told = || data(server.write("sys/capabilities", &question).unwrap())["kv/3"].clone();
+    assert_eq!(told(), json!(["read"]));
+    for (path, change, expected) in [
+        ("sys/policies/acl/px", rule("list"), "list"),
+        (&group, json!({"metadata": {"floor": "4"}}), "deny"),
+        (&group, json!({"metadata": {"floor": "3"}}), "list"),
+        // The bond is void, and holds again before the job has come to the members.
+        (&alias, named("ops"), "deny"),
+        (&alias, named("dev"), "list"),
+    ] {
+        server.write(path, &change).unwrap();
+        assert_eq!(told(), json!([expected]), "{path} {change}");
+    }
+    log_in(&server, "ann", &json!({}));
+    assert_eq!(told(), json!(["deny"]));
+}

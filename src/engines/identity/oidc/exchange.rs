@@ -108,7 +108,7 @@ fn grant(call: &mut Call<'_>, input: &Exchange) -> Result<Result<Value, Refused>
     if let Err(refused) = check_code(&code, input, &client, &verifier) {
         return Ok(Err(refused));
     }
-    let who = IdentityStore::new(&mut call.storage).who(&code.entity_id, None)?;
+    let who = IdentityStore::new(&mut call.storage).who(&code.entity_id)?;
     let Some(who) = who.filter(|who| !who.entity.disabled) else {
         let text = "identity entity associated with the request not found or disabled";
         return Ok(Err(Refused("invalid_request", text)));

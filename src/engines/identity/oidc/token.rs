@@ -94,7 +94,7 @@ pub(super) fn caller(call: &mut Call<'_>) -> Result<Option<Arc<Who>>, Error> {
     match call.caller.filter(|caller| !caller.entity_id.is_empty()) {
         Some(caller) => call
             .storage
-            .core_of(&caller.home, |core| IdentityStore::new(core).who(&caller.entity_id, None)),
+            .core_of(&caller.home, |core| IdentityStore::new(core).who(&caller.entity_id)),
         None => Ok(None),
     }
 }

@@ -74,7 +74,7 @@ fn claims_of(
     else {
         return Ok(Err("client is not found or may not use the provider"));
     };
-    let who = IdentityStore::new(&mut call.storage).who(&entry.entity_id, None)?;
+    let who = IdentityStore::new(&mut call.storage).who(&entry.entity_id)?;
     let Some(who) = who.filter(|who| !who.entity.disabled) else {
         return Ok(Err(DENIED));
     };
