@@ -186,12 +186,14 @@ impl Who {
         sanitize_names(token_policies.iter().chain(&self.policies))
     }
 
-    /// In memory, roughly. Metadata is there twice: in its record, and for templates.
+    /// In memory, roughly. Its own metadata is there twice: in its record, and for templates.
     fn bytes(&self) -> usize {
         let aliases = self.entity.aliases.iter();
+        let passed_over = self.passed_over.iter().filter_map(|(_, group)| group.as_ref());
         let metadata = aliases
             .flat_map(|alias| [&alias.metadata, &alias.custom_metadata])
-            .chain(self.all_groups.values().map(|group| &group.metadata))
+            // Shared, but this may be the last to hold that of a group's former version.
+            .chain(self.all_groups.values().chain(passed_over).map(|group| &*group.metadata))
             .chain([&self.entity.metadata]);
         let records = (1 + self.entity.aliases.len()) * RECORD_BYTES
             + (self.all_groups.len() + self.passed_over.len()) * GROUP_BYTES;

@@ -137,8 +137,7 @@ impl IdentityStore<'_, '_> {
         if is_external && change.groups.as_ref().is_some_and(|groups| !groups.is_empty()) {
             return Err(Error::bad_request("member groups can't be set for external groups"));
         }
-        let set = |field: &mut BTreeMap<_, _>, value| *field = value;
-        change.metadata.into_iter().for_each(|metadata| set(&mut group.metadata, metadata));
+        group.metadata = change.metadata.map_or(group.metadata, Arc::new);
         group.policies = change.policies.unwrap_or(group.policies);
         group.name = change.name.unwrap_or(group.name);
         if let Some(ids) = change.groups {

@@ -1,6 +1,7 @@
 //! What is stored, one record each, and where.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
 
@@ -85,7 +86,8 @@ pub struct Group {
     /// Unique without regard to case.
     pub name: String,
     pub kind: GroupKind,
-    pub metadata: BTreeMap<String, String>,
+    /// Shared with what is kept of each member for templates.
+    pub metadata: Arc<BTreeMap<String, String>>,
     pub policies: Vec<String>,
     /// The groups in it.
     pub groups: BTreeSet<String>,

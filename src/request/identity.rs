@@ -1,4 +1,5 @@
 use std::collections::BTreeMap;
+use std::sync::Arc;
 
 /// Who makes a request, as far as templates may speak of it: `{{identity.…}}`.
 #[derive(Clone, Debug, Default)]
@@ -23,5 +24,5 @@ pub struct IdentityAlias {
 #[derive(Clone, Debug, Default)]
 pub struct IdentityGroup {
     pub name: String,
-    pub metadata: BTreeMap<String, String>,
+    pub metadata: Arc<BTreeMap<String, String>>,
 }

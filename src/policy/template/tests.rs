@@ -16,7 +16,7 @@ fn identity() -> Identity {
         metadata: map([("role", "dev")]),
         custom_metadata: map([("team", "blue")]),
     };
-    let group = IdentityGroup { name: "admins".into(), metadata: map([("floor", "3")]) };
+    let group = IdentityGroup { name: "admins".into(), metadata: map([("floor", "3")]).into() };
     Identity {
         id: "e1".into(),
         name: "bob".into(),

@@ -108,13 +108,13 @@ fn resolve(directive: &str, who: Option<&Who>, now: Timestamp) -> Option<Value> 
     if let Some(group) = text.strip_prefix("groups.ids.") {
         let (id, field) = group.split_once('.')?;
         let found = who.and_then(|who| who.identity.groups.get(id));
-        return of_group(field, "name", found.map(|group| (&group.name, &group.metadata)));
+        return of_group(field, "name", found.map(|group| (&group.name, &*group.metadata)));
     }
     if let Some(group) = text.strip_prefix("groups.names.") {
         let (name, field) = group.split_once('.')?;
         let mut groups = who.iter().flat_map(|who| &who.identity.groups);
         let found = groups.find(|(_, group)| group.name == name);
-        return of_group(field, "id", found.map(|(id, group)| (id, &group.metadata)));
+        return of_group(field, "id", found.map(|(id, group)| (id, &*group.metadata)));
     }
     let text = text.strip_prefix("entity.")?;
     let identity = who.map(|who| &who.identity);
