@@ -1,5 +1,6 @@
 //! Entities and their aliases.
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use super::IdentityStore;
@@ -153,7 +154,7 @@ impl IdentityStore<'_, '_> {
         for alias in old {
             let is_kept = |kept: &Alias| kept.id == alias.id && kept.bond() == alias.bond();
             if !entity.aliases.iter().any(is_kept) {
-                self.leave_groups_of(&entity.id, &alias.mount_accessor)?;
+                self.set_groups_of(&entity.id, &alias.mount_accessor, BTreeMap::new())?;
             }
         }
         self.scope.put(&key, entity)

@@ -98,19 +98,7 @@ impl IdentityStore<'_, '_> {
                 }
             }
         }
-        let membership = self.membership(entity)?.as_deref().cloned().unwrap_or_default();
-        let of_mount = format!("{mount_accessor}/");
-        for (group, bond) in &membership.groups {
-            if bond.starts_with(&of_mount) && wanted.get(group) != Some(bond) {
-                self.leave(entity, group)?;
-            }
-        }
-        for (group, bond) in &wanted {
-            if membership.groups.get(group) != Some(bond) {
-                self.join(entity, group, bond)?;
-            }
-        }
-        Ok(())
+        self.set_groups_of(entity, mount_accessor, wanted)
     }
 }
 

@@ -1,6 +1,6 @@
 //! Which entities are in which groups: a record of each entity, and one of each bond.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use super::IdentityStore;
@@ -144,19 +144,36 @@ impl IdentityStore<'_, '_> {
         Ok(bond.is_some_and(|bond| is_bound(&entity, group, bond)))
     }
 
-    /// Takes an entity out of the external groups that a mount put it in.
-    pub(super) fn leave_groups_of(&mut self, entity: &str, mount: &str) -> Result<(), Error> {
-        let Some(membership) = self.membership(entity)? else { return Ok(()) };
-        let of_mount = format!("{mount}/");
-        let mut left = Membership::clone(&membership);
-        left.groups.retain(|_, bond| !bond.starts_with(&of_mount));
-        if left.groups.len() == membership.groups.len() {
+    /// Lets an entity be in just these of the external groups that a mount puts it in: bonds, by the groups' ids.
+    pub(super) fn set_groups_of(
+        &mut self,
+        entity: &str,
+        mount: &str,
+        wanted: BTreeMap<String, String>,
+    ) -> Result<(), Error> {
+        let before = self.membership(entity)?;
+        if before.is_none() && wanted.is_empty() {
             return Ok(());
         }
-        for group in membership.groups.keys().filter(|group| !left.groups.contains_key(*group)) {
-            self.scope.delete(&member_key(group, entity))?;
+        let before = before.unwrap_or_default();
+        let of_mount = format!("{mount}/");
+        let mut after = Membership { groups: wanted };
+        for (group, bond) in &before.groups {
+            match after.groups.contains_key(group) {
+                true => {}
+                false if bond.starts_with(&of_mount) => self.forget_member(entity, group)?,
+                false => drop(after.groups.insert(group.clone(), bond.clone())),
+            }
         }
-        self.put_membership(entity, &left)
+        if after == *before {
+            return Ok(());
+        }
+        for (group, bond) in &after.groups {
+            if before.groups.get(group) != Some(bond) {
+                self.scope.put(&member_key(group, entity), &())?;
+            }
+        }
+        self.put_membership(entity, &after)
     }
 
     fn put_membership(&mut self, entity: &str, membership: &Membership) -> Result<(), Error> {
