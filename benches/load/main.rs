@@ -4,7 +4,7 @@
 //! `benches/run [options]`, which fetches OpenBao and runs `BAO_BINARY=/path/to/bao cargo bench --bench load -- [options]`.
 //!
 //! * `work=kv-write,kv-read`: what is asked for; all there is in `work.rs` if not given (`kv-read-any` then only with `growth`,
-//!   and not `kv-read-entities`).
+//!   and not `kv-read-entities`, `kv-read-member` or `preflight-member`).
 //! * `clients=1,16,64,256`: that many at one time, each on a connection of its own.
 //! * `through=active,standby,all`: which nodes they ask.
 //! * `seconds=2`, `rounds=3`: each load is offered so long, so often, in turn with its peers.

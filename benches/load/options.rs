@@ -78,8 +78,10 @@ impl Options {
         } else if options.works.is_empty() {
             // Without growth it asks for the same secrets as `kv-read`.
             let repeats = |work: &Work| work.name == "kv-read-any" && options.growth.is_none();
-            // Thousands of entities would be in the memory of all other rows.
-            let is_usual = |work: &&Work| !repeats(work) && work.need != Need::Entities;
+            // Their entities and policies would be in the memory of all other rows.
+            let is_usual = |work: &&Work| {
+                !repeats(work) && !matches!(work.need, Need::Entities | Need::Member)
+            };
             options.works = WORKS.iter().filter(is_usual).collect();
         }
         options

@@ -30,6 +30,8 @@ pub(crate) enum Need {
     Entity,
     /// Each request is of another one.
     Entities,
+    /// Of one who is in many groups, each with a policy.
+    Member,
     Lease,
     Database,
 }
@@ -40,6 +42,15 @@ pub(crate) const WORKS: &[Work] = &[
     Work { name: "kv-read", need: Need::Secrets, ask: read },
     Work { name: "kv-read-any", need: Need::Secrets, ask: read_any },
     Work { name: "kv-read-entities", need: Need::Entities, ask: read },
+    Work { name: "kv-read-member", need: Need::Member, ask: read },
+    // What `vault kv` asks before each of its requests.
+    Work {
+        name: "preflight-member",
+        need: Need::Member,
+        ask: |_, _, _| {
+            (Method::GET, format!("sys/internal/ui/mounts/{}", secret(0).0), Bytes::new())
+        },
+    },
     Work {
         name: "kv-mixed",
         need: Need::Secrets,
@@ -173,6 +184,8 @@ pub(crate) struct Prepared {
     pub(crate) token: Arc<str>,
     /// A token of each.
     entities: Arc<[String]>,
+    /// A token.
+    member: Arc<str>,
     /// Secrets that [`growth`] has made.
     pub(crate) filled: usize,
     /// How many of these or of the entities have had their turn, by all clients in all rounds.
@@ -229,6 +242,9 @@ impl Prepared {
         if options.needs(Need::Entity) {
             entity(cluster).await;
         }
+        if options.needs(Need::Member) {
+            prepared.member = member(cluster).await.into();
+        }
         if options.needs(Need::Entities) {
             prepared.entities = entities(cluster).await.into();
         }
@@ -247,6 +263,7 @@ impl Prepared {
     pub(crate) fn token_for(&self, need: Need) -> &str {
         match need {
             Need::Entities => &self.entities[self.turn.fetch_add(1, Ordering::Relaxed) % ENTITIES],
+            Need::Member => &self.member,
             _ => &self.token,
         }
     }
@@ -308,8 +325,7 @@ async fn entity(cluster: &Cluster) {
 
 /// Their tokens, with `default` and a policy of a rule for each secret that is read.
 async fn entities(cluster: &Cluster) -> Vec<String> {
-    let rule = |number| format!("path \"{}\" {{ capabilities = [\"read\"] }}\n", secret(number).0);
-    let policy: String = (0..SECRETS).map(rule).collect();
+    let policy: String = (0..SECRETS).map(reading_rule).collect();
     cluster.write("sys/policies/acl/entities", &json!({ "policy": policy })).await;
     cluster.write("auth/token/roles/entities", &json!({ "allowed_entity_aliases": "*" })).await;
     let mut tokens = Vec::new();
@@ -319,6 +335,25 @@ async fn entities(cluster: &Cluster) -> Vec<String> {
         tokens.push(made["auth"]["client_token"].as_str().unwrap().to_owned());
     }
     tokens
+}
+
+/// The token of one who may read the secrets by groups: each has a policy of ten rules.
+async fn member(cluster: &Cluster) -> String {
+    cluster.write("auth/token/roles/member", &json!({ "allowed_entity_aliases": "*" })).await;
+    let wanted = json!({ "entity_alias": "member", "policies": ["default"] });
+    let made = cluster.write("auth/token/create/member", &wanted).await;
+    for number in 0..GROUPS {
+        let name = format!("team-{number}");
+        let policy: String = (number * 10..).take(10).map(reading_rule).collect();
+        cluster.write(&format!("sys/policies/acl/{name}"), &json!({ "policy": policy })).await;
+        let group = json!({ "policies": [name], "member_entity_ids": [made["auth"]["entity_id"]] });
+        cluster.write("identity/group", &group).await;
+    }
+    made["auth"]["client_token"].as_str().unwrap().to_owned()
+}
+
+fn reading_rule(number: usize) -> String {
+    format!("path \"{}\" {{ capabilities = [\"read\"] }}\n", secret(number).0)
 }
 
 async fn connect(cluster: &Cluster, database: &Postgres) {
@@ -352,6 +387,9 @@ const SECRETS: usize = 100;
 
 /// Those that read.
 const ENTITIES: usize = 5000;
+
+/// Of a member.
+const GROUPS: usize = 50;
 
 /// Those that are listed.
 const NAMES: usize = 10_000;
