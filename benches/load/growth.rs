@@ -1,5 +1,6 @@
 //! What the same work costs the more there is.
 
+use std::collections::BTreeMap;
 use std::time::Duration;
 
 use futures_util::future::join_all;
@@ -7,11 +8,13 @@ use hyper::Method;
 use serde_json::{Value, json};
 
 use crate::figure::{self, Line};
+use crate::goals;
 use crate::nodes::{Cluster, Node, wait};
 use crate::offer;
 use crate::options::{Growth, Options};
 use crate::table;
 use crate::target::Target;
+use crate::verdicts::Verdicts;
 
 /// The cluster that stays at the first size: the machine's speed changes more than size changes ours.
 pub(crate) const SMALL: &str = "small";
@@ -19,56 +22,78 @@ pub(crate) const SMALL: &str = "small";
 /// After a fill, for nodes to end what they do in the background.
 const REST: Duration = Duration::from_secs(20);
 
-pub(crate) async fn measure(targets: &mut Vec<Target>, growth: &Growth, options: &Options) {
-    let one = match growth.of.as_str() {
+pub(crate) async fn measure(
+    targets: &mut Vec<Target>,
+    growth: &Growth,
+    options: &Options,
+) -> Verdicts {
+    let loads = options.loads();
+    let mut lines: Vec<Line> = Vec::new();
+    let mut verdicts = Verdicts::default();
+    let mut there = 0;
+    for size in &growth.sizes {
+        targets.retain(|target| target.name() != "bao" || *size <= options.bao_max);
+        let grown = format!("{size} {}", growth.of);
+        println!("\n## {grown}\n");
+        let mut rested = BTreeMap::new();
+        for target in targets.iter_mut().filter(|target| there == 0 || target.name() != SMALL) {
+            grow(target, &growth.of, there, *size).await;
+            rested.extend(target.anonymous_kibibytes().map(|memory| (target.name(), memory)));
+        }
+        if let (Some(own), Some(bao)) = (rested.get(targets[0].name()), rested.get("bao"))
+            && let Some(judged) = goals::of_memory(growth, *size, *own, *bao)
+        {
+            verdicts.add(&grown, judged);
+        }
+        println!();
+        table::head(targets);
+        let small = targets.iter().position(|target| target.name() == SMALL).filter(|_| there > 0);
+        for load in &loads {
+            let results = offer::in_turn(targets, load, options).await;
+            table::row(load, &results);
+            let work = format!("{}, {}, {:?}", load.work.name, load.clients, load.through);
+            if let Some(judged) = small.and_then(|at| goals::of_growth(&results[0], &results[at])) {
+                verdicts.add(format_args!("{grown}: {work}"), judged);
+            }
+            for (target, result) in targets.iter().zip(&results) {
+                let Some(point) = result.rate().map(|rate| (*size as f64, rate)) else { continue };
+                let whose = target.name();
+                match lines.iter_mut().find(|line| line.whose == whose && line.work == work) {
+                    Some(line) => line.points.push(point),
+                    None => lines.push(Line { whose, work: work.clone(), points: vec![point] }),
+                }
+            }
+        }
+        there = *size;
+    }
+    if let Some(file) = &options.figure {
+        std::fs::write(file, figure::draw(&growth.of, &lines)).unwrap();
+    }
+    verdicts
+}
+
+/// Fills a cluster, and lets it rest.
+async fn grow(target: &mut Target, of: &str, from: usize, to: usize) {
+    let Target::Vault(cluster, prepared) = target else { return };
+    let one = match of {
         "secrets" => secret,
         "leases" => lease,
         "mounts" => mount,
         "policies" => policy,
         other => panic!("no growth of `{other}`"),
     };
-    let loads = options.loads();
-    let mut lines: Vec<Line> = Vec::new();
-    let mut there = 0;
-    for size in &growth.sizes {
-        targets.retain(|target| target.name() != "bao" || *size <= options.bao_max);
-        println!("\n## {size} {}\n", growth.of);
-        for target in targets.iter_mut().filter(|target| there == 0 || target.name() != SMALL) {
-            if let Target::Vault(cluster, prepared) = target {
-                let taken = fill(cluster, there, *size, one).await;
-                if growth.of == "mounts" {
-                    // One takes its memory only when it is first asked.
-                    fill(cluster, there, *size, secret_of_mount).await;
-                }
-                prepared.filled = if growth.of == "secrets" { *size } else { 0 };
-                // Not once all are filled: the first would have rested for as long as the others take.
-                target.print_memory();
-                let rest = REST.min(taken);
-                tokio::time::sleep(rest).await;
-                println!("{}, after a rest of {rest:.0?}:", target.name());
-                target.print_memory();
-            }
-        }
-        there = *size;
-        println!();
-        table::head(targets);
-        for load in &loads {
-            let results = offer::in_turn(targets, load, options).await;
-            table::row(load, &results);
-            for (target, result) in targets.iter().zip(&results) {
-                let Some(point) = result.rate().map(|rate| (*size as f64, rate)) else { continue };
-                let work = format!("{}, {}, {:?}", load.work.name, load.clients, load.through);
-                let whose = target.name();
-                match lines.iter_mut().find(|line| line.whose == whose && line.work == work) {
-                    Some(line) => line.points.push(point),
-                    None => lines.push(Line { whose, work, points: vec![point] }),
-                }
-            }
-        }
+    let taken = fill(cluster, from, to, one).await;
+    if of == "mounts" {
+        // One takes its memory only when it is first asked.
+        fill(cluster, from, to, secret_of_mount).await;
     }
-    if let Some(file) = &options.figure {
-        std::fs::write(file, figure::draw(&growth.of, &lines)).unwrap();
-    }
+    prepared.filled = if of == "secrets" { to } else { 0 };
+    // Not once all are filled: the first would have rested for as long as the others take.
+    target.print_memory();
+    let rest = REST.min(taken);
+    tokio::time::sleep(rest).await;
+    println!("{}, after a rest of {rest:.0?}:", target.name());
+    target.print_memory();
 }
 
 /// What the loads have left in memory, once caches have had time to let go of it.

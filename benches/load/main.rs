@@ -17,7 +17,8 @@
 //!   standby, an nginx that passes the same requests to the active node.
 //! * `standby_reads=1`: the standbys of all clusters answer reads themselves; `0`: all forward them. Without it
 //!   each does as it does by default: OpenBao's answer, ours forward.
-//! * `goals=1`: the loads of `goals.rs`, and which of its goals are met; with `peers=etcd,nginx` all of them.
+//! * `goals=1`: the loads of `goals.rs`, or those that `work` names, and which of its goals are met; with
+//!   `peers=etcd,nginx` all but those of size, which `growth` judges.
 //! * `growth=secrets:1000,10000,100000`: the same at each of these sizes; also `leases`, `mounts`,
 //!   `policies`. `figure=growth.svg` draws it. A second cluster of ours, `small`, stays at the first size:
 //!   the ratio to that is what growth costs. At the last size all nodes rest, and are then killed and started again.
@@ -52,6 +53,7 @@ mod probe;
 mod servers;
 mod table;
 mod target;
+mod verdicts;
 mod work;
 
 use std::path::Path;
@@ -59,6 +61,7 @@ use std::path::Path;
 use nodes::{Certificate, Cluster, Node, Setting};
 use options::Options;
 use target::Target;
+use verdicts::Verdicts;
 use work::{Need, Prepared};
 
 #[tokio::main(flavor = "current_thread")]
@@ -83,16 +86,18 @@ async fn main() {
     // has its turn then wait for tenths of a second.
     rustix::fs::syncfs(std::fs::File::open(folder.path()).unwrap()).unwrap();
     let before = machine::State::now();
-    if let Some(growth) = &options.growth {
-        growth::measure(&mut targets, growth, &options).await;
+    let verdicts = if let Some(growth) = &options.growth {
+        growth::measure(&mut targets, growth, &options).await
     } else if options.goals {
-        goals::measure(&targets, &options).await;
+        goals::measure(&targets, &options).await
     } else {
         table::head(&targets);
         for load in options.loads() {
             table::row(&load, &offer::in_turn(&targets, &load, &options).await);
         }
-    }
+        Verdicts::default()
+    };
+    verdicts.print();
     println!("\n{}", before.until_now());
     for target in &targets {
         target.print_memory();

@@ -73,7 +73,7 @@ impl Options {
             let (name, value) = argument.split_once('=').expect("an option is `name=value`");
             options.set(name, value);
         }
-        if options.goals {
+        if options.goals && options.works.is_empty() {
             options.works = crate::goals::works();
         } else if options.works.is_empty() {
             // Without growth it asks for the same secrets as `kv-read`.

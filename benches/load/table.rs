@@ -34,7 +34,7 @@ pub(crate) fn row(load: &Load, results: &[Measured]) {
             result.cost()
         );
         if let Some(kibibytes) = result.kibibytes_max {
-            print!("; {:.0} MB", kibibytes as f64 * 1024.0 / 1e6);
+            print!("; {:.0} MB", megabytes(kibibytes));
         }
         if result.failed > 0 {
             print!("; {} failed", result.failed);
@@ -45,4 +45,8 @@ pub(crate) fn row(load: &Load, results: &[Measured]) {
         }
     }
     println!();
+}
+
+pub(crate) fn megabytes(kibibytes: u64) -> f64 {
+    kibibytes as f64 * 1024.0 / 1e6
 }
