@@ -1,82 +1,93 @@
 //! What this project has set itself for two cores, beside what it reaches: each ratio of rounds that
 //! were taken in turn.
 
-use crate::offer::{self, Measured};
+use crate::measured::{Figures, Measured};
+use crate::offer;
 use crate::options::{Growth, Load, Options, Through};
-use crate::table;
+use crate::table::{self, Report};
 use crate::target::Target;
-use crate::verdicts::{Bound, Failed, Judged, Verdicts};
-use crate::work::Work;
+use crate::verdicts::{Beside, Bound, Judged};
 
-/// The loads as usual, each with a verdict on its goals. One whose peer is not there is left out.
-pub(crate) async fn measure(targets: &[Target], options: &Options) -> Verdicts {
-    let mut verdicts = Verdicts::default();
-    if let Some(kibibytes) = targets[0].anonymous_kibibytes() {
-        let (what, reached) = ("RssAnon, MB".to_owned(), table::megabytes(kibibytes));
-        verdicts.add("idle", Judged { what, goal: IDLE, reached, failed: Failed::Nobody });
-    }
+/// The loads as usual, each with a verdict on its goals.
+pub(crate) async fn measure(targets: &[Target], options: &Options, report: &mut Report) {
+    let idle = targets[0].anonymous_kibibytes().map(table::megabytes);
+    report.verdicts.add("idle", Judged::once("RssAnon, MB", IDLE, idle));
     table::head(targets);
     for work in &options.works {
         for clients in CLIENTS {
             let [active, standby] =
                 [Through::Active, Through::Standby].map(|through| Load { work, clients, through });
-            let goals = goals_of(work);
             // Peers take long, and are not needed where the one goal is that of a standby.
-            let asked = if goals.is_empty() { &targets[..1] } else { targets };
-            let turns = asked.iter().map(|target| (target, &active));
-            let turns: Vec<_> = turns.chain([(&targets[0], &standby)]).collect();
-            let mut results = offer::each_in_turn(&turns, options).await;
-            let forwarded = results.split_off(asked.len());
-            table::row(&active, &results);
-            table::row(&standby, &forwarded);
+            let asked = if goals_of(work.name).is_empty() { &targets[..1] } else { targets };
+            // Next to the turn at the active node: the machine changes within seconds.
+            let mut turns = vec![(&targets[0], &standby)];
+            turns.extend(asked.iter().map(|target| (target, &active)));
+            let results = offer::each_in_turn(&turns, options).await;
+            let (forwarded, results) = results.split_at(1);
+            report.row(&active, results);
+            report.row(&standby, forwarded);
             let of = |peer: &str| Some(&results[asked.iter().position(|one| one.name() == peer)?]);
-            let judged = goals.iter().filter(|goal| goal.holds_for(clients));
-            let judged = judged.filter_map(|goal| goal.judge(&results[0], of));
-            for judged in judged.chain([of_standby(&results[0], &forwarded[0])]) {
-                verdicts.add(format_args!("{}, {clients} clients", work.name), judged);
+            let mut judged = of_work(work.name, clients, &results[0], of);
+            judged.push(of_standby(&results[0], &forwarded[0]));
+            for judged in judged {
+                report.verdicts.add(format_args!("{}, {clients} clients", work.name), judged);
             }
         }
     }
-    verdicts
 }
 
-/// All that have goals, but for what needs a database.
-pub(crate) fn works() -> Vec<&'static Work> {
-    let names = GOALS.iter().map(|(name, _)| *name).chain(OTHERS);
-    names.map(Work::named).collect()
+/// The names of all that have goals, but for what needs a database.
+pub(crate) fn works() -> Vec<&'static str> {
+    GOALS.iter().map(|(name, _)| *name).chain(OTHERS).collect()
+}
+
+/// At the active node. `of`: what a peer has shown, by its name.
+pub(crate) fn of_work<'m>(
+    work: &str,
+    clients: usize,
+    own: &Measured,
+    of: impl Fn(&str) -> Option<&'m Measured>,
+) -> Vec<Judged> {
+    let judge = |goal: &Goal| match *goal {
+        Goal::Rate(peer, least) => {
+            let (what, goal) = (format!("rate, times {peer}'s"), Bound::AtLeast(least));
+            Some(Judged::ratio(&what, goal, |all| all.rate, own, Beside::Peer(of(peer))))
+        }
+        Goal::P99(peer, most) => {
+            let (what, goal) = (format!("p99, times {peer}'s"), Bound::AtMost(most));
+            Some(Judged::ratio(&what, goal, Figures::p99, own, Beside::Peer(of(peer))))
+        }
+        Goal::Cost(most, clients_min) => (clients >= clients_min)
+            .then(|| Judged::alone("microseconds", Bound::AtMost(most), |all| all.cost, own)),
+    };
+    goals_of(work).iter().filter_map(judge).collect()
+}
+
+pub(crate) fn of_standby(active: &Measured, standby: &Measured) -> Judged {
+    let what = "cost through a standby, times";
+    Judged::ratio(what, STANDBY, |all| all.cost, standby, Beside::Own(active))
 }
 
 /// The rate of a cluster that was filled, beside that of one that was not.
-pub(crate) fn of_growth(filled: &Measured, small: &Measured) -> Option<Judged> {
-    Some(Judged {
-        what: "rate, times a small cluster's".to_owned(),
-        goal: GROWN,
-        reached: filled.rate()? / small.rate()?,
-        failed: Failed::of(filled.failed, small.failed),
-    })
+pub(crate) fn of_growth(filled: &Measured, small: &Measured) -> Judged {
+    let what = "rate, times a small cluster's";
+    Judged::ratio(what, GROWN, |all| all.rate, filled, Beside::Own(small))
 }
 
 /// RssAnon of our node that has most and of OpenBao's, both filled to `size` and rested.
-pub(crate) fn of_memory(growth: &Growth, size: usize, own: u64, bao: u64) -> Option<Judged> {
-    (growth.of == "secrets" && size >= MANY_SECRETS).then(|| Judged {
-        what: "RssAnon at rest, times bao's".to_owned(),
-        goal: FILLED,
-        reached: own as f64 / bao as f64,
-        failed: Failed::Nobody,
-    })
+pub(crate) fn of_memory(
+    growth: &Growth,
+    size: usize,
+    own: Option<u64>,
+    bao: Option<u64>,
+) -> Option<Judged> {
+    let reached = own.zip(bao).map(|(own, bao)| own as f64 / bao as f64);
+    (growth.of.name == "secrets" && size >= MANY_SECRETS)
+        .then(|| Judged::once("RssAnon at rest, times bao's", FILLED, reached))
 }
 
-fn of_standby(active: &Measured, standby: &Measured) -> Judged {
-    Judged {
-        what: "cost through a standby, times".to_owned(),
-        goal: STANDBY,
-        reached: standby.cost() / active.cost(),
-        failed: Failed::of(active.failed + standby.failed, 0),
-    }
-}
-
-fn goals_of(work: &Work) -> &'static [Goal] {
-    GOALS.iter().find(|(name, _)| *name == work.name).map_or(&[], |(_, goals)| goals)
+fn goals_of(work: &str) -> &'static [Goal] {
+    GOALS.iter().find(|(name, _)| *name == work).map_or(&[], |(_, goals)| goals)
 }
 
 #[derive(Clone, Copy)]
@@ -87,35 +98,6 @@ enum Goal {
     P99(&'static str, f64),
     /// Microseconds of all nodes' processors at most, from so many clients on.
     Cost(f64, usize),
-}
-
-impl Goal {
-    fn holds_for(self, clients: usize) -> bool {
-        !matches!(self, Self::Cost(_, least) if clients < least)
-    }
-
-    fn judge<'m>(
-        self,
-        own: &Measured,
-        of: impl Fn(&str) -> Option<&'m Measured>,
-    ) -> Option<Judged> {
-        let (what, goal, reached) = match self {
-            Self::Rate(peer, goal) => {
-                let reached = own.rate()? / of(peer)?.rate()?;
-                (format!("rate, times {peer}'s"), Bound::AtLeast(goal), reached)
-            }
-            Self::P99(peer, goal) => {
-                let reached = own.percentile(990) / of(peer)?.percentile(990);
-                (format!("p99, times {peer}'s"), Bound::AtMost(goal), reached)
-            }
-            Self::Cost(goal, _) => ("microseconds".to_owned(), Bound::AtMost(goal), own.cost()),
-        };
-        let of_peer = match self {
-            Self::Rate(peer, _) | Self::P99(peer, _) => of(peer)?.failed,
-            Self::Cost(..) => 0,
-        };
-        Some(Judged { what, goal, reached, failed: Failed::of(own.failed, of_peer) })
-    }
 }
 
 const CLIENTS: [usize; 2] = [16, 64];

@@ -12,9 +12,22 @@ use crate::goals;
 use crate::nodes::{Cluster, Node, wait};
 use crate::offer;
 use crate::options::{Growth, Options};
-use crate::table;
+use crate::table::{self, Report};
 use crate::target::Target;
-use crate::verdicts::Verdicts;
+
+/// Of what there can be more and more.
+pub(crate) struct Kind {
+    pub(crate) name: &'static str,
+    /// The path and body that make the one of this number.
+    one: fn(usize) -> (String, Value),
+}
+
+pub(crate) const KINDS: &[Kind] = &[
+    Kind { name: "secrets", one: secret },
+    Kind { name: "leases", one: lease },
+    Kind { name: "mounts", one: mount },
+    Kind { name: "policies", one: policy },
+];
 
 /// The cluster that stays at the first size: the machine's speed changes more than size changes ours.
 pub(crate) const SMALL: &str = "small";
@@ -26,37 +39,38 @@ pub(crate) async fn measure(
     targets: &mut Vec<Target>,
     growth: &Growth,
     options: &Options,
-) -> Verdicts {
+    report: &mut Report,
+) {
     let loads = options.loads();
     let mut lines: Vec<Line> = Vec::new();
-    let mut verdicts = Verdicts::default();
     let mut there = 0;
     for size in &growth.sizes {
         targets.retain(|target| target.name() != "bao" || *size <= options.bao_max);
-        let grown = format!("{size} {}", growth.of);
+        let grown = format!("{size} {}", growth.of.name);
         println!("\n## {grown}\n");
         let mut rested = BTreeMap::new();
         for target in targets.iter_mut().filter(|target| there == 0 || target.name() != SMALL) {
-            grow(target, &growth.of, there, *size).await;
+            grow(target, growth.of, there, *size).await;
             rested.extend(target.anonymous_kibibytes().map(|memory| (target.name(), memory)));
         }
-        if let (Some(own), Some(bao)) = (rested.get(targets[0].name()), rested.get("bao"))
-            && let Some(judged) = goals::of_memory(growth, *size, *own, *bao)
-        {
-            verdicts.add(&grown, judged);
+        let [own, bao] = [targets[0].name(), "bao"].map(|name| rested.get(name).copied());
+        if let Some(judged) = goals::of_memory(growth, *size, own, bao) {
+            report.verdicts.add(&grown, judged);
         }
         println!();
         table::head(targets);
         let small = targets.iter().position(|target| target.name() == SMALL).filter(|_| there > 0);
         for load in &loads {
             let results = offer::in_turn(targets, load, options).await;
-            table::row(load, &results);
+            report.row(load, &results);
             let work = format!("{}, {}, {:?}", load.work.name, load.clients, load.through);
-            if let Some(judged) = small.and_then(|at| goals::of_growth(&results[0], &results[at])) {
-                verdicts.add(format_args!("{grown}: {work}"), judged);
+            if let Some(judged) = small.map(|at| goals::of_growth(&results[0], &results[at])) {
+                report.verdicts.add(format_args!("{grown}: {work}"), judged);
             }
             for (target, result) in targets.iter().zip(&results) {
-                let Some(point) = result.rate().map(|rate| (*size as f64, rate)) else { continue };
+                let Some(point) = result.figures().map(|all| (*size as f64, all.rate)) else {
+                    continue;
+                };
                 let whose = target.name();
                 match lines.iter_mut().find(|line| line.whose == whose && line.work == work) {
                     Some(line) => line.points.push(point),
@@ -67,27 +81,19 @@ pub(crate) async fn measure(
         there = *size;
     }
     if let Some(file) = &options.figure {
-        std::fs::write(file, figure::draw(&growth.of, &lines)).unwrap();
+        std::fs::write(file, figure::draw(growth.of.name, &lines)).unwrap();
     }
-    verdicts
 }
 
 /// Fills a cluster, and lets it rest.
-async fn grow(target: &mut Target, of: &str, from: usize, to: usize) {
+async fn grow(target: &mut Target, kind: &Kind, from: usize, to: usize) {
     let Target::Vault(cluster, prepared) = target else { return };
-    let one = match of {
-        "secrets" => secret,
-        "leases" => lease,
-        "mounts" => mount,
-        "policies" => policy,
-        other => panic!("no growth of `{other}`"),
-    };
-    let taken = fill(cluster, from, to, one).await;
-    if of == "mounts" {
+    let taken = fill(cluster, from, to, kind.one).await;
+    if kind.name == "mounts" {
         // One takes its memory only when it is first asked.
         fill(cluster, from, to, secret_of_mount).await;
     }
-    prepared.filled = if of == "secrets" { to } else { 0 };
+    prepared.filled = if kind.name == "secrets" { to } else { 0 };
     // Not once all are filled: the first would have rested for as long as the others take.
     target.print_memory();
     let rest = REST.min(taken);

@@ -2,11 +2,12 @@
 
 use std::time::Duration;
 
-use tokio::time::{Instant, sleep, sleep_until};
+use tokio::time::{Instant, sleep, sleep_until, timeout_at};
 
+use crate::measured::{Measured, Round};
+use crate::nodes::processor_ticks;
 use crate::options::{Load, Options};
-use crate::probe::Probes;
-use crate::target::{Asker, Target};
+use crate::target::{Answer, Asker, Target};
 
 /// The same load for each target in turn, so that what else the machine does hits all.
 pub(crate) async fn in_turn(targets: &[Target], load: &Load, options: &Options) -> Vec<Measured> {
@@ -17,36 +18,49 @@ pub(crate) async fn in_turn(targets: &[Target], load: &Load, options: &Options) 
 /// As [`in_turn`], each with a load of its own.
 pub(crate) async fn each_in_turn(turns: &[(&Target, &Load)], options: &Options) -> Vec<Measured> {
     let mut results: Vec<_> = turns.iter().map(|_| Measured::default()).collect();
-    for _ in 0..options.rounds {
-        for ((target, load), result) in turns.iter().zip(&mut results) {
-            let askers = target.askers(load, options).await;
-            if askers.is_empty() {
-                continue;
-            }
-            let before = target.processor_ticks();
-            tokio::select! {
-                round = offer(askers, options.time, options.rate) => result.add(round),
-                () = watch_memory(target, &mut result.kibibytes_max) => {}
-            }
-            result.ticks += ticks_once_quiet(target).await - before;
-            result.probes.take();
+    for round in 0..options.rounds {
+        for place in order(round, turns.len()) {
+            let (target, load) = turns[place];
+            turn(target, load, options, &mut results[place]).await;
         }
-    }
-    for result in &mut results {
-        result.latencies.sort();
     }
     results
 }
 
-/// Never ends.
-async fn watch_memory(target: &Target, kibibytes_max: &mut Option<u64>) {
+/// Every other round goes backwards: a machine that gets slower or quicker then favours nobody.
+pub(crate) fn order(round: usize, turns: usize) -> impl Iterator<Item = usize> {
+    (0..turns).map(move |place| if round.is_multiple_of(2) { place } else { turns - 1 - place })
+}
+
+async fn turn(target: &Target, load: &Load, options: &Options, result: &mut Measured) {
+    let leader = target.leader().await;
+    let askers = target.askers(load, leader, options).await;
+    if askers.is_empty() {
+        return;
+    }
+    let loader_ticks = || processor_ticks(std::process::id());
+    let before = (target.processor_ticks(), loader_ticks());
+    let mut round = tokio::select! {
+        round = offer(askers, options.time, options.rate) => round,
+        never = watch_memory(target, &mut result.kibibytes_max) => match never {},
+    };
+    round.loader_ticks = loader_ticks() - before.1;
+    // Those of a node that has ended are gone.
+    round.ticks = ticks_once_quiet(target).await.saturating_sub(before.0);
+    round.leader_changed = target.leader().await != leader;
+    result.rounds.push(round);
+    result.probes.take();
+}
+
+async fn watch_memory(
+    target: &Target,
+    kibibytes_max: &mut Option<u64>,
+) -> std::convert::Infallible {
     loop {
         *kibibytes_max = target.anonymous_kibibytes().max(*kibibytes_max);
         sleep(MEMORY_LOOK).await;
     }
 }
-
-const MEMORY_LOOK: Duration = Duration::from_millis(250);
 
 /// What nodes have put off, such as a checkpoint, is part of their cost, and not of the next one's turn.
 async fn ticks_once_quiet(target: &Target) -> u64 {
@@ -56,86 +70,87 @@ async fn ticks_once_quiet(target: &Target) -> u64 {
     for _ in 0..QUIET_LOOKS_MAX {
         sleep(QUIET_LOOK).await;
         let before = std::mem::replace(&mut ticks, target.processor_ticks());
-        if ticks - before <= 1 {
+        if ticks.saturating_sub(before) <= 1 {
             break;
         }
     }
     ticks
 }
 
-const QUIET_LOOK: Duration = Duration::from_millis(50);
-const QUIET_LOOKS_MAX: usize = 20;
-
-async fn offer(askers: Vec<Asker>, time: Duration, rate: Option<f64>) -> Measured {
-    let (begin, clients) = (Instant::now(), askers.len());
+/// `rate`: requests that begin each second, of all clients; without it each asks again once it has its answer.
+pub(crate) async fn offer(askers: Vec<Asker>, time: Duration, rate: Option<f64>) -> Round {
+    let pace = Pace { begin: Instant::now(), time, rate, clients: askers.len() };
     let mut tasks = Vec::new();
-    for (client, mut asker) in askers.into_iter().enumerate() {
+    for (client, asker) in askers.into_iter().enumerate() {
         tasks.push(tokio::spawn(async move {
-            let mut measured = Measured::default();
-            for number in 0.. {
-                let mut due = Instant::now();
-                if let Some(rate) = rate {
-                    due =
-                        begin + Duration::from_secs_f64((number * clients + client) as f64 / rate);
-                    sleep_until(due).await;
-                }
-                if due - begin >= time {
-                    break;
-                }
-                if asker.ask(number).await {
-                    measured.latencies.push(due.elapsed());
-                } else {
-                    measured.failed += 1;
-                }
+            let mut seen = Round::default();
+            let asks = ask_until_the_end(asker, client, pace, &mut seen);
+            if timeout_at(pace.begin + time + ANSWER_WAIT_MAX, asks).await.is_err() {
+                seen.failed += 1;
             }
-            measured
+            seen
         }));
     }
-    let mut all = Measured::default();
+    let mut all = Round::default();
     for task in tasks {
-        all.add(task.await.unwrap());
+        let mut seen = task.await.unwrap();
+        all.latencies.append(&mut seen.latencies);
+        all.failed += seen.failed;
     }
-    all.rates.push(all.latencies.len() as f64 / begin.elapsed().as_secs_f64());
+    // At a given rate the last answer may come before the time is over.
+    all.taken = pace.begin.elapsed().max(time);
     all
 }
 
-#[derive(Default)]
-pub(crate) struct Measured {
-    /// Of each round, a second.
-    rates: Vec<f64>,
-    latencies: Vec<Duration>,
-    pub(crate) failed: usize,
-    /// Of all nodes' processors, in hundredths of a second.
-    ticks: u64,
-    /// The most RssAnon that a node was seen to have.
-    pub(crate) kibibytes_max: Option<u64>,
-    /// After each round.
-    pub(crate) probes: Probes,
-}
-
-impl Measured {
-    fn add(&mut self, mut other: Self) {
-        self.rates.append(&mut other.rates);
-        self.latencies.append(&mut other.latencies);
-        self.failed += other.failed;
-    }
-
-    /// The median of the rounds, the lower one where there are two; none where nothing was asked.
-    pub(crate) fn rate(&self) -> Option<f64> {
-        let mut rates = self.rates.clone();
-        rates.sort_by(f64::total_cmp);
-        rates.get(rates.len().saturating_sub(1) / 2).copied()
-    }
-
-    /// In milliseconds, of all rounds.
-    pub(crate) fn percentile(&self, thousandth: usize) -> f64 {
-        let last = self.latencies.len().saturating_sub(1);
-        let latency = self.latencies.get(last * thousandth / 1000).copied();
-        latency.unwrap_or_default().as_secs_f64() * 1000.0
-    }
-
-    /// Microseconds of all nodes' processors for one request.
-    pub(crate) fn cost(&self) -> f64 {
-        self.ticks as f64 * 10_000.0 / self.latencies.len().max(1) as f64
+async fn ask_until_the_end(mut asker: Asker, client: usize, pace: Pace, seen: &mut Round) {
+    for number in 0.. {
+        let Some(begun) = pace.wait(client, number).await else { return };
+        let answer = asker.ask(number).await;
+        if answer == Answer::Good {
+            seen.latencies.push(begun.elapsed());
+        } else {
+            seen.failed += 1;
+        }
+        // Each further one would fail at once, and leave the other clients no time.
+        if answer == Answer::Disconnected {
+            return;
+        }
     }
 }
+
+/// When requests begin.
+#[derive(Clone, Copy)]
+struct Pace {
+    begin: Instant,
+    time: Duration,
+    rate: Option<f64>,
+    clients: usize,
+}
+
+impl Pace {
+    /// Until a client's next request is due; tells from when its latency counts. `None` where the time is over.
+    async fn wait(&self, client: usize, number: usize) -> Option<Instant> {
+        let now = Instant::now();
+        let Some(rate) = self.rate else { return (now - self.begin < self.time).then_some(now) };
+        let seconds = (number * self.clients + client) as f64 / rate;
+        if seconds >= self.time.as_secs_f64() {
+            return None;
+        }
+        let due = self.begin + Duration::from_secs_f64(seconds);
+        if due <= now {
+            // It has waited for the answer before it (no *coordinated omission*).
+            return Some(due);
+        }
+        sleep_until(due).await;
+        // Timers are late by a millisecond or so, which is more than a read takes, and not the server's doing.
+        Some(Instant::now())
+    }
+}
+
+const MEMORY_LOOK: Duration = Duration::from_millis(250);
+
+const QUIET_LOOK: Duration = Duration::from_millis(50);
+const QUIET_LOOKS_MAX: usize = 20;
+
+/// After a turn's time. Longer than Vault's `default_max_request_duration`.
+const ANSWER_WAIT_MAX: Duration = Duration::from_secs(120);

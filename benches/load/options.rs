@@ -1,8 +1,10 @@
 //! What the command line asks for.
 
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::time::Duration;
 
+use crate::growth::{KINDS, Kind};
+use crate::peers::Peer;
 use crate::work::{Need, WORKS, Work};
 
 pub(crate) struct Options {
@@ -16,7 +18,7 @@ pub(crate) struct Options {
     pub(crate) tls: bool,
     pub(crate) audit: bool,
     pub(crate) http2: bool,
-    pub(crate) peers: Vec<String>,
+    pub(crate) peers: Vec<Peer>,
     /// Of all clusters alike; `None`: each has its own default.
     pub(crate) standby_reads: Option<bool>,
     pub(crate) goals: bool,
@@ -25,11 +27,12 @@ pub(crate) struct Options {
     pub(crate) bao_max: usize,
     pub(crate) figure: Option<PathBuf>,
     pub(crate) folder: PathBuf,
+    pub(crate) programs: Programs,
 }
 
 /// Of what there is more and more.
 pub(crate) struct Growth {
-    pub(crate) of: String,
+    pub(crate) of: &'static Kind,
     pub(crate) sizes: Vec<usize>,
 }
 
@@ -48,8 +51,30 @@ pub(crate) struct Load {
     pub(crate) through: Through,
 }
 
+/// The servers that are run.
+#[derive(Default)]
+pub(crate) struct Programs {
+    /// `None`: what cargo has built.
+    pub(crate) own: Option<PathBuf>,
+    pub(crate) bao: Option<PathBuf>,
+    /// Other builds of ours.
+    pub(crate) others: Vec<PathBuf>,
+}
+
+impl Programs {
+    pub(crate) fn of_environment() -> Self {
+        let given = |name| std::env::var_os(name).filter(|value| !value.is_empty());
+        Self {
+            own: given("STRONGROOM_BINARY").map(PathBuf::from),
+            bao: given("BAO_BINARY").map(PathBuf::from),
+            others: given("OTHER_BINARY").iter().flat_map(std::env::split_paths).collect(),
+        }
+    }
+}
+
 impl Options {
-    pub(crate) fn parse() -> Self {
+    /// An option that would be passed over is an error too: the figures would not be of what was asked for.
+    pub(crate) fn parse(arguments: impl IntoIterator<Item = String>) -> Result<Self, String> {
         let mut options = Self {
             works: Vec::new(),
             clients: vec![1, 16, 64, 256],
@@ -67,14 +92,25 @@ impl Options {
             bao_max: usize::MAX,
             figure: None,
             folder: std::env::temp_dir(),
+            programs: Programs::default(),
         };
-        // Cargo adds `--bench`.
-        for argument in std::env::args().skip(1).filter(|argument| !argument.starts_with("--")) {
-            let (name, value) = argument.split_once('=').expect("an option is `name=value`");
-            options.set(name, value);
+        let mut given = Vec::new();
+        for argument in arguments {
+            let (name, value) = argument.split_once('=').unwrap_or((&argument, ""));
+            options.set(name, value).map_err(|error| format!("`{argument}`: {error}"))?;
+            given.push(name.to_owned());
+        }
+        let among = |names: &[&str]| given.iter().find(|name| names.contains(&name.as_str()));
+        if let Some(name) =
+            among(&["clients", "through", "rate", "growth"]).filter(|_| options.goals)
+        {
+            return Err(format!("`goals=1` has its own loads: leave `{name}` out"));
+        }
+        if let Some(name) = among(&["figure", "bao_max"]).filter(|_| options.growth.is_none()) {
+            return Err(format!("`{name}` needs `growth`"));
         }
         if options.goals && options.works.is_empty() {
-            options.works = crate::goals::works();
+            options.works = list(&crate::goals::works().join(","), work)?;
         } else if options.works.is_empty() {
             // Without growth it asks for the same secrets as `kv-read`.
             let repeats = |work: &Work| work.name == "kv-read-any" && options.growth.is_none();
@@ -84,32 +120,32 @@ impl Options {
             };
             options.works = WORKS.iter().filter(is_usual).collect();
         }
-        options
+        Ok(options)
     }
 
-    fn set(&mut self, name: &str, value: &str) {
+    fn set(&mut self, name: &str, value: &str) -> Result<(), String> {
         match name {
-            "work" => self.works = value.split(',').map(Work::named).collect(),
-            "clients" => self.clients = numbers(value),
-            "through" => self.through = value.split(',').map(Through::named).collect(),
-            "seconds" => self.time = Duration::from_secs_f64(value.parse().unwrap()),
-            "rounds" => self.rounds = value.parse().unwrap(),
-            "rate" => self.rate = Some(value.parse().unwrap()),
-            "tls" => self.tls = value == "1",
-            "audit" => self.audit = value == "1",
-            "http2" => self.http2 = value == "1",
-            "peers" => self.peers = value.split(',').map(str::to_owned).collect(),
-            "standby_reads" => self.standby_reads = Some(value == "1"),
-            "goals" => self.goals = value == "1",
-            "growth" => {
-                let (of, sizes) = value.split_once(':').expect("growth=secrets:1000,10000");
-                self.growth = Some(Growth { of: of.to_owned(), sizes: numbers(sizes) });
-            }
-            "bao_max" => self.bao_max = value.parse().unwrap(),
+            "work" => self.works = list(value, work)?,
+            "clients" => self.clients = list(value, count)?,
+            "through" => self.through = list(value, |name| one_of(name, THROUGH))?,
+            "seconds" => self.time = Duration::from_secs_f64(positive(value)?),
+            "rounds" => self.rounds = count(value)?,
+            "rate" => self.rate = Some(positive(value)?),
+            "tls" => self.tls = one_of(value, SWITCH)?,
+            "audit" => self.audit = one_of(value, SWITCH)?,
+            "http2" => self.http2 = one_of(value, SWITCH)?,
+            "peers" => self.peers = list(value, |name| one_of(name, PEERS))?,
+            "standby_reads" => self.standby_reads = Some(one_of(value, SWITCH)?),
+            "goals" => self.goals = one_of(value, SWITCH)?,
+            "growth" => self.growth = Some(Growth::parse(value)?),
+            "bao_max" => self.bao_max = value.parse().or(Err("give a whole number"))?,
+            "figure" | "folder" if value.is_empty() => return Err("give a path".into()),
             "figure" => self.figure = Some(value.into()),
-            "folder" => self.folder = value.into(),
-            other => panic!("no option `{other}`"),
+            "folder" if Path::new(value).is_dir() => self.folder = value.into(),
+            "folder" => return Err("give a folder that is there".into()),
+            _ => return Err("there is no such option".into()),
         }
+        Ok(())
     }
 
     pub(crate) fn needs(&self, need: Need) -> bool {
@@ -129,17 +165,50 @@ impl Options {
     }
 }
 
-impl Through {
-    fn named(name: &str) -> Self {
-        match name {
-            "active" => Self::Active,
-            "standby" => Self::Standby,
-            "all" => Self::All,
-            other => panic!("no `through={other}`"),
+impl Growth {
+    fn parse(text: &str) -> Result<Self, String> {
+        let (of, sizes) = text.split_once(':').ok_or("write it as `growth=secrets:1000,10000`")?;
+        let of = one_of(of, KINDS.iter().map(|kind| (kind.name, kind)))?;
+        let sizes = list(sizes, count)?;
+        if !sizes.is_sorted_by(|smaller, larger| smaller < larger) {
+            return Err("give sizes that ascend".into());
         }
+        Ok(Self { of, sizes })
     }
 }
 
-fn numbers(text: &str) -> Vec<usize> {
-    text.split(',').map(|one| one.parse().unwrap()).collect()
+fn list<T>(text: &str, one: impl Fn(&str) -> Result<T, String>) -> Result<Vec<T>, String> {
+    text.split(',').map(one).collect()
 }
+
+fn one_of<T>(name: &str, all: impl IntoIterator<Item = (&'static str, T)>) -> Result<T, String> {
+    let mut names = Vec::new();
+    for (known, value) in all {
+        if known == name {
+            return Ok(value);
+        }
+        names.push(known);
+    }
+    Err(format!("give one of {}", names.join(", ")))
+}
+
+fn work(name: &str) -> Result<&'static Work, String> {
+    one_of(name, WORKS.iter().map(|work| (work.name, work)))
+}
+
+fn count(text: &str) -> Result<usize, String> {
+    Ok(text.parse().ok().filter(|count| *count > 0).ok_or("give a whole number from 1 on")?)
+}
+
+fn positive(text: &str) -> Result<f64, String> {
+    let number = text.parse().ok().filter(|number| (1e-3..=1e7).contains(number));
+    Ok(number.ok_or("give a number from 0.001 to 10000000")?)
+}
+
+const SWITCH: [(&str, bool); 2] = [("0", false), ("1", true)];
+
+const THROUGH: [(&str, Through); 3] =
+    [("active", Through::Active), ("standby", Through::Standby), ("all", Through::All)];
+
+const PEERS: [(&str, Peer); 3] =
+    [("etcd", Peer::Etcd), ("nginx", Peer::Nginx), ("proxy", Peer::Proxy)];

@@ -10,20 +10,27 @@ use hyper::http::uri::PathAndQuery;
 use tonic::transport::Channel;
 use tonic_prost::ProstCodec;
 
-use crate::nodes::{Address, Certificate, Cluster, Node, Sender, free_port, processor_ticks, wait};
+use crate::nodes::{
+    Address, Certificate, Cluster, Node, Sender, first_of, free_port, processor_ticks, wait,
+};
 use crate::target::{Asker, Target};
-use crate::work::Prepared;
+
+#[derive(Clone, Copy)]
+pub(crate) enum Peer {
+    Etcd,
+    Nginx,
+    Proxy,
+}
 
 /// `own`: the cluster that is measured.
-pub(crate) async fn start(name: &str, folder: &Path, own: &Target) -> Target {
-    let folder = folder.join(name);
-    match (name, own) {
-        ("etcd", _) => Target::Etcd(Etcd::start(&folder).await),
-        ("nginx", _) => Target::Nginx(Nginx::with_a_file(&folder).await),
-        ("proxy", Target::Vault(cluster, prepared)) => {
-            Target::Proxy(Proxy::start(&folder, cluster).await, Prepared::clone(prepared))
+pub(crate) async fn start(peer: Peer, folder: &Path, own: &Target) -> Target {
+    match peer {
+        Peer::Etcd => Target::Etcd(Etcd::start(&folder.join("etcd")).await),
+        Peer::Nginx => Target::Nginx(Nginx::with_a_file(&folder.join("nginx")).await),
+        Peer::Proxy => {
+            let Target::Vault(cluster, prepared) = own else { panic!("ours come first") };
+            Target::Proxy(Proxy::start(&folder.join("proxy"), cluster).await, prepared.clone())
         }
-        (other, _) => panic!("no peer `{other}`"),
     }
 }
 
@@ -65,6 +72,11 @@ impl Etcd {
         etcd
     }
 
+    /// Whichever has won the election: its three start at once.
+    pub(crate) async fn leader(&self) -> usize {
+        first_of(0..3, "etcd's leader", async |node| self.client(node, 0).await.leads().await).await
+    }
+
     pub(crate) async fn client(&self, node: usize, client: usize) -> Put {
         let address = format!("http://127.0.0.1:{}", self.ports[node]);
         let endpoint = Channel::from_shared(address).unwrap();
@@ -93,18 +105,47 @@ struct PutRequest {
 }
 
 #[derive(Clone, PartialEq, prost::Message)]
-struct PutResponse {}
+struct Empty {}
+
+/// `etcdserverpb.StatusResponse`, as far as it is used.
+#[derive(Clone, PartialEq, prost::Message)]
+struct StatusResponse {
+    #[prost(message, optional, tag = "1")]
+    header: Option<ResponseHeader>,
+    /// Its member id.
+    #[prost(uint64, tag = "4")]
+    leader: u64,
+}
+
+#[derive(Clone, PartialEq, prost::Message)]
+struct ResponseHeader {
+    #[prost(uint64, tag = "2")]
+    member_id: u64,
+}
 
 impl Put {
     pub(crate) async fn send(&mut self, number: usize) -> bool {
         let key = format!("load/{}/{}", self.client, number % 100).into_bytes();
-        let request = tonic::Request::new(PutRequest { key, value: vec![b'p'; 1024] });
-        let path = PathAndQuery::from_static("/etcdserverpb.KV/Put");
-        if self.grpc.ready().await.is_err() {
-            return false;
-        }
-        let codec = ProstCodec::<PutRequest, PutResponse>::default();
-        self.grpc.unary(request, path, codec).await.is_ok()
+        let request = PutRequest { key, value: vec![b'p'; 1024] };
+        self.call::<_, Empty>("/etcdserverpb.KV/Put", request).await.is_some()
+    }
+
+    /// Whether its node does.
+    async fn leads(&mut self) -> bool {
+        let status = self.call("/etcdserverpb.Maintenance/Status", Empty {}).await;
+        let Some(StatusResponse { header: Some(header), leader }) = status else { return false };
+        header.member_id == leader
+    }
+
+    async fn call<Q, A>(&mut self, path: &'static str, request: Q) -> Option<A>
+    where
+        Q: prost::Message + 'static,
+        A: prost::Message + Default + 'static,
+    {
+        self.grpc.ready().await.ok()?;
+        let (request, path) = (tonic::Request::new(request), PathAndQuery::from_static(path));
+        let answer = self.grpc.unary(request, path, ProstCodec::default()).await;
+        answer.ok().map(tonic::Response::into_inner)
     }
 }
 
@@ -172,7 +213,7 @@ pub(crate) struct Proxy {
 
 impl Proxy {
     async fn start(folder: &Path, cluster: &Cluster) -> Self {
-        let active = &cluster.nodes[0].address;
+        let active = &cluster.nodes[cluster.active().await].address;
         let scheme = if active.tls.is_some() { "https" } else { "http" };
         let upstream = format!(
             "upstream active {{ server 127.0.0.1:{}; keepalive 256; keepalive_requests 100000000; }}",

@@ -1,13 +1,24 @@
 //! Results as Markdown.
 
-use crate::offer::Measured;
+use crate::measured::Measured;
 use crate::options::Load;
 use crate::probe::Probes;
 use crate::target::Target;
+use crate::verdicts::Verdicts;
+
+/// What is left of a run once its rows are printed.
+#[derive(Default)]
+pub(crate) struct Report {
+    pub(crate) verdicts: Verdicts,
+    /// Requests that the first cluster has failed.
+    pub(crate) failed: usize,
+}
 
 pub(crate) fn head(targets: &[Target]) {
     println!("Requests a second; p50, p99 and p99.9 in milliseconds; microseconds of all nodes'");
-    println!("processors for one; the most RssAnon that a node had meanwhile.");
+    println!(
+        "processors for one; those of the loader; the most RssAnon that a node had meanwhile."
+    );
     println!("After each peer: how many times its rate the first has.");
     println!("{}\n", Probes::LEGEND);
     print!("| Work | Clients | Through | Machine |");
@@ -17,34 +28,36 @@ pub(crate) fn head(targets: &[Target]) {
     println!("\n|---|---|---|---|{}", "---|".repeat(targets.len() * 2 - 1));
 }
 
-pub(crate) fn row(load: &Load, results: &[Measured]) {
-    print!("| {} | {} | {:?} |", load.work.name, load.clients, load.through);
-    print!(" {} |", results[0].probes);
-    let own = results[0].rate();
-    for (number, result) in results.iter().enumerate() {
-        let Some(rate) = result.rate() else {
-            print!(" | |");
-            continue;
-        };
-        print!(
-            " {rate:.0}; {:.2}, {:.2}, {:.2}; {:.0}",
-            result.percentile(500),
-            result.percentile(990),
-            result.percentile(999),
-            result.cost()
-        );
-        if let Some(kibibytes) = result.kibibytes_max {
-            print!("; {:.0} MB", megabytes(kibibytes));
+impl Report {
+    pub(crate) fn row(&mut self, load: &Load, results: &[Measured]) {
+        self.failed += results[0].failed();
+        print!("| {} | {} | {:?} |", load.work.name, load.clients, load.through);
+        print!(" {} | {} |", results[0].probes, cell(&results[0]));
+        let own = results[0].figures();
+        for peer in &results[1..] {
+            match own.zip(peer.figures()) {
+                Some((own, other)) => print!(" {} | {:.2} |", cell(peer), own.rate / other.rate),
+                None => print!(" | |"),
+            }
         }
-        if result.failed > 0 {
-            print!("; {} failed", result.failed);
-        }
-        print!(" |");
-        if number > 0 {
-            print!(" {:.2} |", own.unwrap_or_default() / rate);
-        }
+        println!();
     }
-    println!();
+}
+
+/// Empty where nothing was asked.
+pub(crate) fn cell(result: &Measured) -> String {
+    let Some(figures) = result.figures() else { return String::new() };
+    let mut parts = vec![
+        format!("{:.0}", figures.rate),
+        figures.latency.map(|latency| format!("{latency:.2}")).join(", "),
+        format!("{:.0}", figures.cost),
+        format!("{:.0}", figures.loader_cost),
+    ];
+    parts.extend(result.kibibytes_max.map(|most| format!("{:.0} MB", megabytes(most))));
+    for (count, what) in [(result.failed(), "failed"), (result.leader_changes(), "new leaders")] {
+        parts.extend((count > 0).then(|| format!("{count} {what}")));
+    }
+    parts.join("; ")
 }
 
 pub(crate) fn megabytes(kibibytes: u64) -> f64 {

@@ -22,12 +22,28 @@ pub(crate) enum Asker {
     Put(Put),
 }
 
+#[derive(Clone, Copy, Eq, PartialEq)]
+pub(crate) enum Answer {
+    Good,
+    Refused,
+    Disconnected,
+}
+
 impl Asker {
-    /// Whether it was answered as it should be.
-    pub(crate) async fn ask(&mut self, number: usize) -> bool {
+    pub(crate) async fn ask(&mut self, number: usize) -> Answer {
         match self {
-            Self::Http { sender, make } => matches!(sender.send(make(number)).await.0, 200 | 204),
-            Self::Put(put) => put.send(number).await,
+            Self::Http { sender, make } => match sender.send(make(number)).await.0 {
+                200 | 204 => Answer::Good,
+                0 => Answer::Disconnected,
+                _ => Answer::Refused,
+            },
+            Self::Put(put) => {
+                if put.send(number).await {
+                    Answer::Good
+                } else {
+                    Answer::Refused
+                }
+            }
         }
     }
 }
@@ -42,8 +58,17 @@ impl Target {
         }
     }
 
+    /// Its place among the nodes, once there is one. 0 where there are no nodes.
+    pub(crate) async fn leader(&self) -> usize {
+        match self {
+            Self::Vault(cluster, _) => cluster.active().await,
+            Self::Etcd(etcd) => etcd.leader().await,
+            Self::Nginx(_) | Self::Proxy(..) => 0,
+        }
+    }
+
     /// None where it does not do such work.
-    pub(crate) async fn askers(&self, load: &Load, options: &Options) -> Vec<Asker> {
+    pub(crate) async fn askers(&self, load: &Load, leader: usize, options: &Options) -> Vec<Asker> {
         let mut askers = Vec::new();
         match self {
             Self::Vault(cluster, prepared) => {
@@ -57,7 +82,7 @@ impl Target {
                     }
                 }
                 for client in 0..load.clients {
-                    let node = node_of(load.through, client);
+                    let node = node_of(load.through, leader, client);
                     let address = cluster.nodes[node].address.clone();
                     let sender = match shared.get(node) {
                         Some(shared) => Sender::Http2(shared.clone()),
@@ -68,7 +93,7 @@ impl Target {
             }
             Self::Etcd(etcd) if load.work.name == "kv-write" => {
                 for client in 0..load.clients {
-                    let put = etcd.client(node_of(load.through, client), client).await;
+                    let put = etcd.client(node_of(load.through, leader, client), client).await;
                     askers.push(Asker::Put(put));
                 }
             }
@@ -131,11 +156,11 @@ fn asker(
     Asker::Http { sender, make: Box::new(make) }
 }
 
-/// The first node is active.
-fn node_of(through: Through, client: usize) -> usize {
-    match through {
+fn node_of(through: Through, leader: usize, client: usize) -> usize {
+    let after_leader = match through {
         Through::Active => 0,
         Through::Standby => 1,
-        Through::All => client % 3,
-    }
+        Through::All => client,
+    };
+    (leader + after_leader) % 3
 }

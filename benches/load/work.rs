@@ -146,13 +146,6 @@ pub(crate) const WORKS: &[Work] = &[
     },
 ];
 
-impl Work {
-    pub(crate) fn named(name: &str) -> &'static Self {
-        let found = WORKS.iter().find(|work| work.name == name);
-        found.unwrap_or_else(|| panic!("no `work={name}`"))
-    }
-}
-
 fn post(path: &str, body: &Bytes) -> (Method, String, Bytes) {
     (Method::POST, path.to_owned(), body.clone())
 }

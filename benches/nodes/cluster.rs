@@ -8,11 +8,11 @@ use hyper::Method;
 use serde_json::{Value, json};
 
 use super::connection::{Sender, bytes};
-use super::{Node, Setting, wait};
+use super::{Node, Setting, first_of, wait};
 
 pub(crate) struct Cluster {
     pub(crate) name: &'static str,
-    /// The first is active.
+    /// The first is active, until there is an election.
     pub(crate) nodes: Vec<Node>,
     pub(crate) share: String,
     /// The root token.
@@ -50,6 +50,14 @@ impl Cluster {
             servers.unwrap_or_default().iter().filter(|server| server["voter"] == true).count() == 3
         };
         wait("three voters", ready).await;
+    }
+
+    /// Its place among the nodes, once there is one.
+    pub(crate) async fn active(&self) -> usize {
+        let is_active = async |node: usize| {
+            self.nodes[node].call(Method::GET, "sys/health", "", None).await.0 == 200
+        };
+        first_of(0..self.nodes.len(), "an active node", is_active).await
     }
 
     /// Again until it is accepted: a mount may be new.

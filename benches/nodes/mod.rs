@@ -6,7 +6,9 @@ mod cluster;
 mod connection;
 mod node;
 
+use std::cell::Cell;
 use std::collections::BTreeSet;
+use std::ops::Range;
 use std::sync::Mutex;
 use std::time::{Duration, Instant};
 
@@ -32,6 +34,21 @@ pub(crate) async fn wait<F: Future<Output = bool>>(what: &str, mut holds: impl F
         assert!(begin.elapsed() < WAIT_MAX, "waited too long for {what}");
         tokio::time::sleep(Duration::from_millis(2)).await;
     }
+}
+
+/// Asks the nodes in turn until it holds for one.
+pub(crate) async fn first_of(
+    nodes: Range<usize>,
+    what: &str,
+    holds: impl AsyncFn(usize) -> bool,
+) -> usize {
+    let (mut turns, asked) = (nodes.cycle(), Cell::new(0));
+    let next = || {
+        asked.set(turns.next().unwrap());
+        holds(asked.get())
+    };
+    wait(what, next).await;
+    asked.get()
 }
 
 /// OpenBao lets a node vote after ten, and one may have to fetch a million secrets first.

@@ -53,10 +53,22 @@ impl Node {
             .stdout(log.try_clone().unwrap())
             .stderr(log)
             .spawn();
-        self.process = Some(child.expect("the server starts"));
-        let answers =
-            || async { self.call(Method::GET, "sys/seal-status", "", None).await.0 == 200 };
+        self.process = Some(child.unwrap_or_else(|error| panic!("{:?}: {error}", self.binary)));
+        let answers = || async {
+            let log = || fs::read_to_string(self.folder.join("log")).unwrap_or_default();
+            assert!(!self.has_ended(), "{:?} has ended:\n{}", self.binary, log());
+            self.call(Method::GET, "sys/seal-status", "", None).await.0 == 200
+        };
         wait("a node", answers).await;
+    }
+
+    /// By itself: nobody has waited for it yet.
+    fn has_ended(&self) -> bool {
+        self.status().contains("\nState:\tZ")
+    }
+
+    fn status(&self) -> String {
+        fs::read_to_string(format!("/proc/{}/status", self.id())).unwrap_or_default()
     }
 
     fn configuration(&self, leader: Option<&Address>) -> String {
@@ -116,7 +128,7 @@ impl Node {
 
     /// As Linux tells it.
     pub(crate) fn memory(&self) -> String {
-        let status = fs::read_to_string(format!("/proc/{}/status", self.id())).unwrap_or_default();
+        let status = self.status();
         let wanted = ["RssAnon:", "RssFile:"];
         let lines = status.lines().filter(|line| wanted.iter().any(|name| line.starts_with(name)));
         lines.map(|line| line.replace('\t', " ")).collect::<Vec<_>>().join(", ")

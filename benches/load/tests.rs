@@ -1,0 +1,312 @@
+//! The loader's own tests, as a program beside it: what it counts, whom it asks, and how it judges.
+
+#![allow(
+    clippy::disallowed_methods,
+    clippy::print_stdout,
+    clippy::unwrap_used,
+    clippy::expect_used,
+    clippy::indexing_slicing,
+    reason = "as in `main.rs`"
+)]
+#![allow(dead_code, reason = "`main.rs` uses the rest")]
+
+mod figure;
+mod goals;
+mod growth;
+mod machine;
+mod measured;
+#[path = "../nodes/mod.rs"]
+mod nodes;
+mod offer;
+mod options;
+mod peers;
+mod probe;
+mod run;
+#[path = "../../tests/it/database/servers.rs"]
+#[allow(unreachable_pub, reason = "other tests use it from outside")]
+mod servers;
+mod table;
+mod target;
+mod verdicts;
+mod work;
+
+use std::convert::Infallible;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicUsize, Ordering};
+use std::time::Duration;
+
+use bytes::Bytes;
+use http_body_util::Empty;
+use hyper::{Method, Response};
+use hyper_util::rt::TokioIo;
+use measured::{Measured, Round};
+use nodes::{Address, Node, Sender, Setting, wait};
+use options::Options;
+use serde_json::json;
+use target::{Asker, Target};
+use verdicts::{Judged, Verdict, Verdicts};
+
+#[test]
+fn figures_are_the_median_rate_and_of_all_requests_otherwise() {
+    let mut slow = round(100, 9, 1);
+    slow.failed = 2;
+    slow.leader_changed = true;
+    let measured = of([round(700, 1, 7), slow, round(200, 2, 22)]);
+    let cell = "200; 1.00, 9.00, 9.00; 300; 30; 2 failed; 1 new leaders";
+    assert_eq!(table::cell(&measured), cell);
+    assert_eq!(
+        table::cell(&of([round(700, 1, 7), round(300, 1, 3)])),
+        "300; 1.00, 1.00, 1.00; 100; 20"
+    );
+    assert_eq!(table::cell(&of([])), "");
+}
+
+#[test]
+fn write_is_judged_by_each_of_its_goals_on_either_side_of_the_line() {
+    use Verdict::{Met, Missed};
+    let (bao, etcd) = (of([round(400, 50, 0)]), of([round(2000, 1, 0)]));
+    let rows = [
+        (round(4000, 5, 100), [Met, Met, Met, Met]),
+        (round(3999, 5, 99), [Missed, Missed, Met, Met]),
+        (round(4000, 6, 100), [Met, Met, Missed, Met]),
+        (round(4000, 5, 101), [Met, Met, Met, Missed]),
+        (round(0, 0, 0), [Missed; 4]),
+    ];
+    for (row, (own, wanted)) in rows.into_iter().enumerate() {
+        let peer = |name: &str| Some(if name == "bao" { &bao } else { &etcd });
+        assert_eq!(
+            verdicts(&goals::of_work("kv-write", 16, &of([own]), peer)),
+            wanted,
+            "row {row}"
+        );
+    }
+}
+
+#[test]
+fn goal_is_not_met_where_a_cluster_was_disturbed() {
+    let faults: [fn(&mut Round); 2] =
+        [|round| round.failed = 1, |round| round.leader_changed = true];
+    for fault in faults {
+        let disturbed = |count| {
+            let mut last = round(count, 1, 1);
+            fault(&mut last);
+            of([round(count, 1, 1), last])
+        };
+        let healthy = |count| of([round(count, 1, 1), round(count, 1, 1)]);
+        let encrypt = |own, bao| verdicts(&goals::of_work("encrypt", 16, &own, |_| Some(&bao)));
+        assert_eq!(encrypt(healthy(600), healthy(100)), [Verdict::Met]);
+        assert_eq!(encrypt(disturbed(600), healthy(100)), [Verdict::OwnDisturbed]);
+        assert_eq!(encrypt(healthy(600), disturbed(100)), [Verdict::PeerDisturbed]);
+        assert_eq!(encrypt(healthy(500), disturbed(100)), [Verdict::Missed]);
+        let standby = goals::of_standby(&disturbed(100), &healthy(100));
+        assert_eq!(standby.verdict(), Verdict::OwnDisturbed);
+    }
+}
+
+#[test]
+fn standby_and_growth_are_judged_by_their_own_cluster() {
+    let usual = of([round(100, 1, 10)]);
+    let standby = |ticks| goals::of_standby(&usual, &of([round(100, 1, ticks)])).verdict();
+    assert_eq!([standby(15), standby(16)], [Verdict::Met, Verdict::Missed]);
+    let growth = |count| goals::of_growth(&of([round(count, 1, 10)]), &usual).verdict();
+    assert_eq!([growth(80), growth(79)], [Verdict::Met, Verdict::Missed]);
+}
+
+#[test]
+fn memory_is_judged_from_a_million_secrets_on() {
+    let judge = |of: &str, size, bao| {
+        let growth = parse(&format!("growth={of}:1")).unwrap().growth.unwrap();
+        goals::of_memory(&growth, size, Some(30), bao).map(|judged| judged.verdict())
+    };
+    assert_eq!(judge("secrets", 1_000_000, Some(60)), Some(Verdict::Met));
+    assert_eq!(judge("secrets", 1_000_000, Some(59)), Some(Verdict::Missed));
+    assert_eq!(judge("secrets", 1_000_000, None), Some(Verdict::NotMeasured));
+    assert_eq!(
+        [judge("secrets", 100_000, Some(1)), judge("leases", 1_000_000, Some(1))],
+        [None; 2]
+    );
+}
+
+#[test]
+fn table_counts_a_goal_whose_peer_is_not_there_and_the_rounds_that_meet_one() {
+    let own = of([round(700, 1, 7), round(500, 1, 2), round(1300, 1, 6)]);
+    let bao = of([round(100, 1, 0), round(100, 1, 0), round(200, 1, 0)]);
+    let mut table = Verdicts::default();
+    for judged in goals::of_work("kv-read", 64, &own, |name| (name == "bao").then_some(&bao)) {
+        table.add("now", judged);
+    }
+    let wanted = "
+| When | What | Goal | Reached | Rounds that meet it | |
+|---|---|---|---|---|---|
+| now | rate, times bao's | at least 6 | 7.000 | 2 of 3 | met |
+| now | rate, times nginx's | at least 0.5 |  |  | not measured: the peer is not there |
+| now | microseconds | at most 60 | 60.000 | 2 of 3 | met |
+
+2 of 3 goals are met; 1 were not measured.
+";
+    assert_eq!(table.to_string(), wanted);
+}
+
+#[test]
+fn option_that_would_be_passed_over_is_refused() {
+    let rows = [
+        ("tls=true", "`tls=true`: give one of 0, 1"),
+        ("audit", "`audit`: give one of 0, 1"),
+        ("--tls=1", "no such option"),
+        ("work=kv-read,kv", "give one of kv-write, "),
+        ("clients=16,0", "from 1 on"),
+        ("rounds=0", "from 1 on"),
+        ("seconds=-1", "give a number"),
+        ("rate=NaN", "give a number"),
+        ("peers=redis", "give one of etcd, nginx, proxy"),
+        ("growth=tokens:10", "give one of secrets, "),
+        ("growth=secrets:100,10", "ascend"),
+        ("folder=/dev/null", "a folder that is there"),
+        ("figure=a.svg", "`figure` needs `growth`"),
+        ("clients=1 goals=1", "leave `clients` out"),
+    ];
+    for (arguments, wanted) in rows {
+        let error = parse(arguments).err().unwrap_or_default();
+        assert!(error.contains(wanted), "{arguments}: {error}");
+    }
+    assert_eq!(parse("goals=1 peers=etcd,nginx").unwrap().works.len(), 12);
+}
+
+#[test]
+fn every_other_round_goes_backwards() {
+    let places: Vec<_> = (0..3).flat_map(|round| offer::order(round, 3)).collect();
+    assert_eq!(places, [0, 1, 2, 2, 1, 0, 0, 1, 2]);
+}
+
+#[tokio::test]
+async fn open_loop_ends_with_its_last_request_and_counts_its_whole_time() {
+    // The first request is due at once, and the next of any client when the time is over.
+    let (time, asked) = (Duration::from_secs(1000), Arc::default());
+    let askers = vec![client_of(200, &asked).await, client_of(200, &asked).await];
+    let offered = offer::offer(askers, time, Some(0.001));
+    let round = tokio::time::timeout(Duration::from_secs(100), offered).await.unwrap();
+    assert_eq!((round.latencies.len(), round.failed, round.taken), (1, 0, time));
+}
+
+#[tokio::test]
+async fn refused_request_has_failed_and_has_no_latency() {
+    let asked = Arc::default();
+    let askers = vec![client_of(503, &asked).await];
+    let round = offer::offer(askers, Duration::from_millis(1), Some(5000.0)).await;
+    assert_eq!((round.latencies.len(), round.failed, asked.load(Ordering::Relaxed)), (0, 5, 5));
+}
+
+#[tokio::test]
+async fn client_that_has_lost_its_connection_fails_once() {
+    let askers = vec![client_of(HANGS_UP, &Arc::default()).await];
+    let round = offer::offer(askers, Duration::from_millis(1), Some(5000.0)).await;
+    assert_eq!((round.latencies.len(), round.failed), (0, 1));
+}
+
+#[tokio::test]
+#[should_panic(expected = "has ended")]
+async fn node_that_does_not_start_is_not_waited_for() {
+    let folder = tempfile::tempdir().unwrap();
+    Node::new(1, "false".as_ref(), folder.path(), Setting::default()).start(None).await;
+}
+
+#[tokio::test]
+async fn clients_follow_the_leader() {
+    let options = parse("work=kv-read clients=1 through=active,standby").unwrap();
+    let folder = tempfile::tempdir().unwrap();
+    let targets = run::start(&options, folder.path(), None).await;
+    let Target::Vault(cluster, _) = &targets[0] else { panic!("ours come first") };
+    let statuses = async |leader| {
+        let mut statuses = Vec::new();
+        for load in options.loads() {
+            let mut askers = targets[0].askers(&load, leader, &options).await;
+            let Asker::Http { sender, .. } = &mut askers[0] else { panic!("ours speak HTTP") };
+            let address = &cluster.nodes[0].address;
+            let health = address.request(Method::GET, "sys/health", "", Bytes::new());
+            statuses.push(sender.send(health).await.0);
+        }
+        statuses
+    };
+    // Leadership may move once more, or come back.
+    wait("clients to reach another leader, and a standby", || async {
+        let leader = targets[0].leader().await;
+        if leader == 0 {
+            cluster.write("sys/step-down", &json!({})).await;
+        }
+        leader != 0 && statuses(leader).await == [200, 429]
+    })
+    .await;
+}
+
+#[tokio::test]
+async fn nodes_accept_all_work_that_needs_little_to_be_there() {
+    use work::Need::{Database, Entities, Names};
+    let mut options =
+        parse("clients=3 through=all seconds=0.001 rate=3000 rounds=1 tls=1 audit=1").unwrap();
+    let is_quick = |work: &&work::Work| !matches!(work.need, Database | Entities | Names);
+    options.works = work::WORKS.iter().filter(is_quick).collect();
+    let folder = tempfile::tempdir().unwrap();
+    let targets = run::start(&options, folder.path(), None).await;
+    for load in options.loads() {
+        let askers = targets[0].askers(&load, 0, &options).await;
+        let round = offer::offer(askers, options.time, options.rate).await;
+        assert_eq!((round.latencies.len(), round.failed), (3, 0), "{}", load.work.name);
+    }
+}
+
+#[tokio::test]
+async fn run_of_goals_judges_them_and_leaves_nothing_behind() {
+    let folder = tempfile::tempdir().unwrap();
+    let mut options = parse("goals=1 work=kv-read seconds=0.01 rounds=1").unwrap();
+    options.folder = folder.path().to_owned();
+    let report = run::run(&options).await;
+    let table = report.verdicts.to_string();
+    assert!(table.ends_with(" of 8 goals are met; 4 were not measured.\n"), "{table}");
+    assert_eq!((report.failed, folder.path().read_dir().unwrap().count()), (0, 0));
+}
+
+fn parse(arguments: &str) -> Result<Options, String> {
+    Options::parse(arguments.split(' ').map(str::to_owned))
+}
+
+/// Of a second, with so many requests of so many milliseconds each.
+fn round(count: usize, milliseconds: u64, ticks: u64) -> Round {
+    Round {
+        taken: Duration::from_secs(1),
+        latencies: vec![Duration::from_millis(milliseconds); count],
+        ticks,
+        loader_ticks: 1,
+        ..Round::default()
+    }
+}
+
+fn of<const N: usize>(rounds: [Round; N]) -> Measured {
+    Measured { rounds: rounds.into(), ..Measured::default() }
+}
+
+fn verdicts(judged: &[Judged]) -> Vec<Verdict> {
+    judged.iter().map(Judged::verdict).collect()
+}
+
+/// Of a server that counts its requests, and gives each this status.
+async fn client_of(status: u16, asked: &Arc<AtomicUsize>) -> Asker {
+    let listener = tokio::net::TcpListener::bind(("127.0.0.1", 0)).await.unwrap();
+    let address = Address { port: listener.local_addr().unwrap().port(), tls: None };
+    let sender = Sender::http1(&address).await.unwrap();
+    let (stream, _) = listener.accept().await.unwrap();
+    let asked = Arc::clone(asked);
+    let service = hyper::service::service_fn(move |_| {
+        asked.fetch_add(1, Ordering::Relaxed);
+        let answer = Response::builder().status(status).body(Empty::<Bytes>::new());
+        std::future::ready(Ok::<_, Infallible>(answer.unwrap()))
+    });
+    if status != HANGS_UP {
+        let server = hyper::server::conn::http1::Builder::new();
+        tokio::spawn(server.serve_connection(TokioIo::new(stream), service));
+    }
+    let make = move |_| address.request(Method::GET, "any", "", Bytes::new());
+    Asker::Http { sender, make: Box::new(make) }
+}
+
+/// No status: the server closes the connection instead.
+const HANGS_UP: u16 = 0;
