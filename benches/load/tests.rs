@@ -240,10 +240,11 @@ async fn clients_follow_the_leader() {
 
 #[tokio::test]
 async fn nodes_accept_all_work_that_needs_little_to_be_there() {
-    use work::Need::{Database, Entities, Names};
+    use work::Need::{Database, Entities, Names, Versions};
     let mut options =
         parse("clients=3 through=all seconds=0.001 rate=3000 rounds=1 tls=1 audit=1").unwrap();
-    let is_quick = |work: &&work::Work| !matches!(work.need, Database | Entities | Names);
+    let is_quick =
+        |work: &&work::Work| !matches!(work.need, Database | Entities | Names | Versions);
     options.works = work::WORKS.iter().filter(is_quick).collect();
     let folder = tempfile::tempdir().unwrap();
     let targets = run::start(&options, folder.path(), None).await;

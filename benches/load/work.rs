@@ -22,6 +22,8 @@ pub(crate) struct Work {
 #[derive(Clone, Copy, Eq, PartialEq)]
 pub(crate) enum Need {
     Secrets,
+    /// Secrets that have as many as are kept.
+    Versions,
     Names,
     Tokens,
     Roles,
@@ -39,6 +41,8 @@ pub(crate) enum Need {
 /// Secrets are of 1 KiB, and so is what is encrypted or signed.
 pub(crate) const WORKS: &[Work] = &[
     Work { name: "kv-write", need: Need::Secrets, ask: write },
+    Work { name: "kv-create", need: Need::Secrets, ask: create },
+    Work { name: "kv-rewrite", need: Need::Versions, ask: rewrite },
     Work { name: "kv-read", need: Need::Secrets, ask: read },
     Work { name: "kv-read-any", need: Need::Secrets, ask: read_any },
     Work { name: "kv-read-entities", need: Need::Entities, ask: read },
@@ -150,9 +154,25 @@ fn post(path: &str, body: &Bytes) -> (Method, String, Bytes) {
     (Method::POST, path.to_owned(), body.clone())
 }
 
-/// Each client has its own hundred secrets, so that the state stays small and none conflict.
+/// Each client has its own hundred secrets, so that the state stays small and none conflict. The quicker server gets further:
+/// its secrets have more versions, and lose their oldest sooner. [`create`] and [`rewrite`] ask the same of all at any speed.
 fn write(prepared: &Prepared, client: usize, number: usize) -> (Method, String, Bytes) {
     post(&format!("secret/data/load/{client}/{}", number % 100), &prepared.secret)
+}
+
+/// A new secret each time, a thousand to a folder.
+fn create(prepared: &Prepared, _: usize, _: usize) -> (Method, String, Bytes) {
+    let turn = prepared.turn.fetch_add(1, Ordering::Relaxed);
+    post(&format!("secret/data/new/{}/{turn}", turn / 1000), &prepared.secret)
+}
+
+/// Each time a secret gets a version and loses its oldest.
+fn rewrite(prepared: &Prepared, _: usize, _: usize) -> (Method, String, Bytes) {
+    post(&rewritten(prepared.turn.fetch_add(1, Ordering::Relaxed)), &prepared.secret)
+}
+
+fn rewritten(turn: usize) -> String {
+    format!("secret/data/rewritten/{}", turn % REWRITTEN)
 }
 
 fn read(_: &Prepared, client: usize, number: usize) -> (Method, String, Bytes) {
@@ -181,7 +201,7 @@ pub(crate) struct Prepared {
     member: Arc<str>,
     /// Secrets that [`growth`] has made.
     pub(crate) filled: usize,
-    /// How many of these or of the entities have had their turn, by all clients in all rounds.
+    /// How many secrets or entities have had their turn, by all clients in all rounds.
     turn: Arc<AtomicUsize>,
     secret: Bytes,
     child: Bytes,
@@ -221,6 +241,9 @@ impl Prepared {
         // Where it was made just now the mount may still have to become one of version 2.
         cluster.write(&one(0).0, &one(0).1).await;
         cluster.fill(0, SECRETS, one).await;
+        if options.needs(Need::Versions) {
+            cluster.fill(0, REWRITTEN * VERSIONS, |turn| (rewritten(turn), secret(0).1)).await;
+        }
         if options.needs(Need::Names) {
             cluster.write("sys/mounts/plain", &json!({ "type": "kv" })).await;
             let one = |number| (format!("plain/names/{number:05}"), json!({ "a": "b" }));
@@ -269,7 +292,7 @@ impl Prepared {
             cluster.write(&format!("transit/keys/{name}"), &json!({ "type": kind })).await;
         }
         // Base64 of 1,024 zeroes.
-        let text = "A".repeat(1368 - 1) + "=";
+        let text = "A".repeat(1366) + "==";
         let items = vec![json!({ "plaintext": text }); 100];
         self.plaintext = bytes(&json!({ "plaintext": text }));
         self.plaintexts = bytes(&json!({ "batch_input": items }));
@@ -377,6 +400,12 @@ fn secret(number: usize) -> (String, Value) {
 
 /// Those that are read.
 const SECRETS: usize = 100;
+
+/// Far more than there are clients, so that two seldom meet.
+const REWRITTEN: usize = 1024;
+
+/// KV's `max_versions`, where there is no setting.
+const VERSIONS: usize = 10;
 
 /// Those that read.
 const ENTITIES: usize = 5000;
