@@ -330,6 +330,10 @@ impl Entry<'_> {
             Body::Empty | Body::Forwarded(_) => return None,
             Body::Data(data) if counts => Cow::Owned(counted(data)),
             Body::Data(data) | Body::Bare(Value::Object(data)) => Cow::Borrowed(data),
+            Body::Keys(keys) if counts => {
+                Cow::Owned(Map::from_iter([("keys".to_owned(), keys.len().into())]))
+            }
+            Body::Keys(keys) => Cow::Owned(keys.to_data()),
             Body::Bare(other) => Cow::Owned(Map::from_iter([("value".to_owned(), other.clone())])),
             Body::Raw(raw) => Cow::Owned(Map::from_iter([
                 ("http_content_type".to_owned(), raw.content_type.as_str().into()),

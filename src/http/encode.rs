@@ -45,7 +45,7 @@ pub(super) fn outcome(outcome: Result<Reply, Error>, asked: &Asked) -> Encoded {
             let (mut headers, body) = match reply.body {
                 Body::Raw(raw) => (with_content_type(headers, &raw.content_type), raw.bytes),
                 Body::Bare(value) => (headers, to_bytes(&value, Newline::Without)),
-                Body::Data(_) | Body::Forwarded(_) | Body::Empty => {
+                Body::Data(_) | Body::Keys(_) | Body::Forwarded(_) | Body::Empty => {
                     (headers, envelope(reply, asked, Newline::Without))
                 }
             };
@@ -133,7 +133,9 @@ fn reply(reply: Reply, asked: &Asked) -> Encoded {
             }
             (404, envelope(reply, asked, newline))
         }
-        Body::Data(_) | Body::Forwarded(_) | Body::Empty => (200, envelope(reply, asked, newline)),
+        Body::Data(_) | Body::Keys(_) | Body::Forwarded(_) | Body::Empty => {
+            (200, envelope(reply, asked, newline))
+        }
     };
     let status = status(code.unwrap_or(default));
     headers.entry(header::CONTENT_TYPE).or_insert(JSON);
@@ -141,10 +143,14 @@ fn reply(reply: Reply, asked: &Asked) -> Encoded {
     Encoded { status, headers, body }
 }
 
-/// Whether a listing that was forwarded is seen to have keys without being read: to read it and
+/// Whether a listing is seen to have keys without being read: to read it and
 /// write it again costs more than the active node has spent on it.
 fn begins_with_a_key(reply: &Reply) -> bool {
-    matches!(&reply.body, Body::Forwarded(data) if data.starts_with(br#"{"keys":[""#))
+    match &reply.body {
+        Body::Keys(keys) => !keys.is_empty(),
+        Body::Forwarded(data) => data.starts_with(br#"{"keys":[""#),
+        Body::Empty | Body::Data(_) | Body::Bare(_) | Body::Raw(_) => false,
+    }
 }
 
 fn lists_nothing(reply: &Reply, data: Option<&Params>, asked: &Asked) -> bool {

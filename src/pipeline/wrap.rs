@@ -177,6 +177,7 @@ fn content(reply: &Reply, request_id: &str) -> (Bytes, String) {
         Body::Raw(raw) => return (raw.bytes.clone(), raw.content_type.clone()),
         Body::Bare(value) => return (value.to_string().into(), JSON.to_owned()),
         Body::Data(data) => Body::Data(data.clone()),
+        Body::Keys(keys) => Body::Keys(keys.clone()),
         Body::Forwarded(data) => Body::Forwarded(data.clone()),
         Body::Empty => Body::Empty,
     };
@@ -207,7 +208,8 @@ fn accessor_in(reply: &Reply, mount: &MountEntry) -> Option<String> {
 fn lists_nothing(reply: &Reply) -> bool {
     let keys = match &reply.body {
         Body::Data(data) => data.get("keys"),
-        Body::Empty => None,
+        Body::Keys(keys) if !keys.is_empty() => return false,
+        Body::Empty | Body::Keys(_) => None,
         Body::Bare(_) | Body::Forwarded(_) | Body::Raw(_) => return false,
     };
     reply.warnings.is_empty() && keys.and_then(Value::as_array).is_none_or(|keys| keys.is_empty())

@@ -17,6 +17,7 @@ pub fn envelope(reply: &Reply, request_id: &str) -> Vec<u8> {
     object.add("lease_duration", lease.map_or(0, |lease| lease.ttl.as_secs()));
     match &reply.body {
         Body::Data(data) => json::write_object(object.member("data"), data),
+        Body::Keys(keys) => json::write_keys(object.member("data"), keys),
         Body::Forwarded(data) => object.member("data").extend_from_slice(data),
         Body::Empty | Body::Bare(_) | Body::Raw(_) => object.add("data", NULL),
     }
@@ -32,6 +33,7 @@ pub fn envelope(reply: &Reply, request_id: &str) -> Vec<u8> {
 fn room_for(reply: &Reply) -> usize {
     let data = match &reply.body {
         Body::Data(data) => json::room_for_object(data),
+        Body::Keys(keys) => json::room_for_keys(keys),
         Body::Forwarded(data) => data.len(),
         Body::Empty | Body::Bare(_) | Body::Raw(_) => 0,
     };

@@ -5,7 +5,7 @@
 
 use serde_json::Value;
 
-use super::{Error, Params};
+use super::{Error, Keys, Params};
 
 /// The member as which `serde_json` hands out a number, so that all its digits are kept. An object that
 /// begins with one of this name is read as a number, or not at all.
@@ -46,11 +46,22 @@ pub fn of_object(members: &Params) -> Vec<u8> {
     json
 }
 
+pub fn of_keys(keys: &Keys) -> Vec<u8> {
+    let mut json = Vec::with_capacity(room_for_keys(keys));
+    write_keys(&mut json, keys);
+    json
+}
+
 /// Bytes that it takes at most, escapes aside. A buffer that grows is copied, and one that is too
 /// large is wiped whole.
 pub fn room_for_object(members: &Params) -> usize {
     let member = |(name, value): (&String, &Value)| name.len() + 4 + room_for_value(value);
     2 + members.iter().map(member).sum::<usize>()
+}
+
+/// As [`room_for_object`].
+pub fn room_for_keys(keys: &Keys) -> usize {
+    r#"{"keys":[]}"#.len() + keys.joined().len() + keys.len() * r#""","#.len()
 }
 
 fn room_for_value(value: &Value) -> usize {
@@ -77,6 +88,20 @@ pub fn write_object(json: &mut Vec<u8>, members: &Params) {
     json.push(b'}');
 }
 
+/// Appends what [`write_object`] would of [`Keys::to_data`].
+pub fn write_keys(json: &mut Vec<u8>, keys: &Keys) {
+    // Of all at once: most are too short for the processor to take many of their bytes together.
+    let any_needs_escape = needs_escape(keys.joined());
+    json.extend_from_slice(br#"{"keys":["#);
+    for (number, key) in keys.iter().enumerate() {
+        if number > 0 {
+            json.push(b',');
+        }
+        if any_needs_escape { write_text(json, key) } else { write_plain(json, key) }
+    }
+    json.extend_from_slice(b"]}");
+}
+
 fn write_value(json: &mut Vec<u8>, value: &Value) {
     match value {
         Value::Object(members) => write_object(json, members),
@@ -100,6 +125,11 @@ fn write_text(json: &mut Vec<u8>, text: &str) {
     if needs_escape(text) {
         return drop(serde_json::to_writer(json, text));
     }
+    write_plain(json, text);
+}
+
+/// One that needs no escape.
+fn write_plain(json: &mut Vec<u8>, text: &str) {
     json.push(b'"');
     json.extend_from_slice(text.as_bytes());
     json.push(b'"');

@@ -5,7 +5,7 @@ use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value};
 
-use super::{Lease, Params, Then};
+use super::{Keys, Lease, Params, Then};
 use crate::clock::Timestamp;
 
 /// What a handler answers. The envelope around it is `http/encode.rs`'s.
@@ -35,6 +35,8 @@ pub enum Body {
     Empty,
     /// In the envelope, as `data`.
     Data(Map<String, Value>),
+    /// [`Self::Data`] that is `{"keys": […]}` and no more.
+    Keys(Keys),
     /// [`Self::Data`] as the active node has written it, after audit: a standby passes it on unread.
     /// No handler answers so.
     Forwarded(Bytes),
@@ -75,13 +77,9 @@ impl Reply {
         Ok(Self { body: Body::Bare(value), ..Self::default() })
     }
 
-    /// A listing: `{"keys": […]}`, or nothing (404) where there is none.
-    pub fn keys(keys: Vec<String>) -> Self {
-        if keys.is_empty() {
-            return Self::default();
-        }
-        let keys = keys.into_iter().map(Value::String).collect();
-        Self::data(Map::from_iter([("keys".to_owned(), Value::Array(keys))]))
+    /// A listing of these names: see [`Keys`].
+    pub fn keys(names: Vec<String>) -> Self {
+        Keys::from_iter(names).into()
     }
 
     #[must_use]
@@ -96,6 +94,14 @@ impl Reply {
             && self.lease.is_none()
             && self.wrap_info.is_none()
             && self.warnings.is_empty()
+    }
+}
+
+/// A listing: `{"keys": […]}`, or nothing (404) where there is none.
+impl From<Keys> for Reply {
+    fn from(keys: Keys) -> Self {
+        let body = if keys.is_empty() { Body::Empty } else { Body::Keys(keys) };
+        Self { body, ..Self::default() }
     }
 }
 

@@ -22,6 +22,7 @@ pub fn encode_reply(reply: &Reply) -> proto::Reply {
     let body = match &reply.body {
         Body::Empty => None,
         Body::Data(data) => Some(EncodedBody::Data(json::of_object(data).into())),
+        Body::Keys(keys) => Some(EncodedBody::Data(json::of_keys(keys).into())),
         Body::Forwarded(data) => Some(EncodedBody::Data(data.clone())),
         Body::Bare(value) => Some(EncodedBody::Bare(json::of_value(value).into())),
         Body::Raw(RawBody { content_type, bytes }) => {
@@ -80,13 +81,15 @@ fn decode_reply(reply: proto::Reply) -> Result<Reply, Malformed> {
     decode_forwarded(reply).and_then(with_data_read)
 }
 
-/// With [`Body::Data`] in the place of [`Body::Forwarded`].
+/// With [`Body::Data`] in the place of [`Body::Forwarded`] and [`Body::Keys`].
 ///
 /// # Errors
 /// Where that is no object.
 pub fn with_data_read(mut reply: Reply) -> Result<Reply, Malformed> {
-    if let Body::Forwarded(data) = &reply.body {
-        reply.body = Body::Data(parse(data)?);
+    match &reply.body {
+        Body::Forwarded(data) => reply.body = Body::Data(parse(data)?),
+        Body::Keys(keys) => reply.body = Body::Data(keys.to_data()),
+        Body::Empty | Body::Data(_) | Body::Bare(_) | Body::Raw(_) => {}
     }
     Ok(reply)
 }

@@ -5,7 +5,7 @@ use std::sync::{Arc, LazyLock};
 
 use super::{LineOf, Listing, Page, Txn, Write};
 use crate::record::Revision;
-use crate::request::Error;
+use crate::request::{Error, Keys};
 use crate::secret::Secret;
 
 /// Makes of a record's value what it is found by.
@@ -35,6 +35,18 @@ impl Txn {
         let stored = self.stored_names(directory)?;
         self.note_directory(directory, stored.revision());
         Ok(self.with_own(directory, &stored, wanted))
+    }
+
+    /// As [`Self::names`].
+    pub(super) fn keys(&mut self, directory: &str, wanted: Wanted<'_>) -> Result<Keys, Error> {
+        let stored = self.stored_names(directory)?;
+        self.note_directory(directory, stored.revision());
+        Ok(match self.written_in(directory).is_empty() {
+            true => {
+                stored.starting_with(wanted.start, wanted.after).take(wanted.names_max).collect()
+            }
+            false => self.with_own(directory, &stored, wanted).into_iter().collect(),
+        })
     }
 
     pub(super) fn peek_names(&self, directory: &str) -> Result<Vec<String>, Error> {

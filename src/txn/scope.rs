@@ -11,7 +11,7 @@ use crate::clock::Timestamp;
 use crate::derived::DerivedCaches;
 use crate::key::Key;
 use crate::record::{Leadership, Revision, SystemKey};
-use crate::request::Error;
+use crate::request::{Error, Keys};
 use crate::rng::Rng;
 use crate::secret::Secret;
 
@@ -271,18 +271,26 @@ impl<'t> Scope<'t> {
         self.txn.names(&directory, Wanted { start, ..Wanted::ALL })
     }
 
-    /// The first `names_max` of [`Self::list`] that are greater than `after`.
+    /// [`Self::list`] as a reply has it: for directories that may be large.
     ///
     /// # Errors
     /// As [`Self::get`].
-    pub fn list_after(
+    pub fn keys(&mut self, directory: &str) -> Result<Keys, Error> {
+        self.keys_after(directory, "", usize::MAX)
+    }
+
+    /// The first `names_max` of [`Self::keys`] that are greater than `after`.
+    ///
+    /// # Errors
+    /// As [`Self::get`].
+    pub fn keys_after(
         &mut self,
         directory: &str,
         after: &str,
         names_max: usize,
-    ) -> Result<Vec<String>, Error> {
+    ) -> Result<Keys, Error> {
         let directory = self.directory(directory)?;
-        self.txn.names(&directory, Wanted { after, names_max, ..Wanted::ALL })
+        self.txn.keys(&directory, Wanted { after, names_max, ..Wanted::ALL })
     }
 
     /// The first of `names` that [`Self::list`] has. As that, it notes the directory and no record.

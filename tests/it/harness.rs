@@ -286,6 +286,7 @@ impl Server {
 pub(crate) fn data(reply: Reply) -> Map<String, Value> {
     match reply.body {
         Body::Data(data) => data,
+        Body::Keys(keys) => keys.to_data(),
         Body::Bare(Value::Object(data)) => data,
         other => panic!("no data in {other:?}"),
     }
@@ -307,6 +308,7 @@ pub(crate) fn line(outcome: Result<Reply, Error>) -> String {
         Body::Empty if reply.warnings.is_empty() => return "204".into(),
         Body::Empty => status.to_string(),
         Body::Data(data) => format!("{status} {}", serde_json::to_string(data).unwrap()),
+        Body::Keys(keys) => format!("{status} {}", Value::Object(keys.to_data())),
         other => format!("{status} {other:?}"),
     };
     for warning in &reply.warnings {

@@ -89,8 +89,12 @@ fn page_sees_the_transactions_own_writes() {
         let Page { mut names, is_last } = scope.page("d", None, 3).unwrap();
         names.sort();
         assert_eq!((names, is_last), (vec!["b".into(), "c".into(), "new".into()], true));
-        assert_eq!(scope.list_after("d", "", 2).unwrap(), ["b", "c"]);
-        assert_eq!(scope.list_after("d", "b", 5).unwrap(), ["c", "new"]);
+        for (after, names_max, names) in [("", 2, ["b", "c"]), ("b", 5, ["c", "new"])] {
+            assert_eq!(
+                Vec::from_iter(scope.keys_after("d", after, names_max).unwrap().iter()),
+                names
+            );
+        }
         let page = scope.page("d", None, 2).unwrap();
         assert_eq!((page.names.len(), page.is_last), (2, false), "{page:?}");
         scope.delete("d/b").unwrap();

@@ -359,6 +359,17 @@ fn lists_are_counted_where_asked() {
 }
 
 #[test]
+fn keys_are_hashed_or_counted() {
+    let reply = Reply::keys(vec!["a".into(), "b".into()]);
+    for (counts, keys) in [(false, json!([h("a"), h("b")])), (true, json!(2))] {
+        let mut case = case();
+        (case.operation, case.shape.elide_list_responses) = (Operation::List, counts);
+        let entry = case.entry(Side::Response(Ok(&reply)));
+        assert_eq!(entry["response"]["data"], json!({ "keys": keys }));
+    }
+}
+
+#[test]
 fn a_login_is_told_by_its_answer() {
     let mut case = case();
     (case.caller, case.policies, case.request.token) = (None, None, None);

@@ -38,7 +38,7 @@ struct OfAccessor {
 }
 
 async fn list_accessors(call: &mut Call<'_>, _: NoParams) -> Result<Reply, Error> {
-    Ok(Reply::keys(TokenStore::new(&mut call.storage).accessors()?))
+    Ok(TokenStore::new(&mut call.storage).accessors()?.into())
 }
 
 async fn lookup(call: &mut Call<'_>, input: OfToken) -> Result<Reply, Error> {

@@ -12,7 +12,7 @@ use crate::expiry::{Expiry, Filing, minute_after};
 use crate::identity::IdentityStore;
 use crate::key::{cohort_at, split_cohort};
 use crate::lease::{LeaseStore, PrefixMarks};
-use crate::request::{Error, Params, TokenType};
+use crate::request::{Error, Keys, Params, TokenType};
 use crate::rng::Rng;
 use crate::secret::Secret;
 use crate::telemetry::Summary;
@@ -271,12 +271,8 @@ impl<'s, 't> TokenStore<'s, 't> {
 
     /// # Errors
     /// Where the store cannot be read.
-    pub fn accessors(&mut self) -> Result<Vec<String>, Error> {
-        let mut names = self.scope.list(ACCESSORS)?;
-        for name in &mut names {
-            name.truncate(split_cohort(name).0.len());
-        }
-        Ok(names)
+    pub fn accessors(&mut self) -> Result<Keys, Error> {
+        Ok(self.scope.keys(ACCESSORS)?.iter().map(|name| split_cohort(name).0).collect())
     }
 
     /// Some of them, named as they are stored, in an order of the store's own.

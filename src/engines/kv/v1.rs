@@ -60,8 +60,7 @@ async fn delete(call: &mut Call<'_>, input: AnyParams) -> Result<Reply, Error> {
 }
 
 async fn list(call: &mut Call<'_>, input: AnyParams) -> Result<Reply, Error> {
-    let keys = call.storage.list(&format!("{UNVERSIONED}{}", path(&input)))?;
-    Ok(Reply::keys(keys))
+    Ok(call.storage.keys(&format!("{UNVERSIONED}{}", path(&input)))?.into())
 }
 
 fn path(input: &AnyParams) -> &str {

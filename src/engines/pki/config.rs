@@ -221,11 +221,10 @@ pub(super) async fn list_issuers(call: &mut Call<'_>, _: NoParams) -> Result<Rep
 }
 
 pub(super) fn listed(keys: Vec<String>, info: Map<String, Value>) -> Reply {
-    let mut reply = Reply::keys(keys);
-    if let crate::request::Body::Data(data) = &mut reply.body {
-        data.insert("key_info".into(), info.into());
+    if keys.is_empty() {
+        return Reply::default();
     }
-    reply
+    Reply::data(Map::from_iter([("keys".into(), keys.into()), ("key_info".into(), info.into())]))
 }
 
 #[derive(Deserialize, JsonSchema)]

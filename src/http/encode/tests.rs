@@ -242,6 +242,22 @@ fn what_a_standby_passes_on_unread_is_answered_as_by_the_active_node() {
 }
 
 #[test]
+fn keys_are_answered_as_data_of_their_names_is() {
+    use crate::request::wire::{decode_forwarded, encode_reply};
+    for path in ["kv/", "sys/policy"] {
+        for names in [&["a", "\"b/"][..], &[]] {
+            let asked = asked(Operation::List, path);
+            let wanted = outcome(Ok(data(json!({ "keys": names }))), &asked);
+            let own = Reply { body: Body::Keys(names.iter().collect()), ..data(json!({})) };
+            let passed = decode_forwarded(encode_reply(&own)).unwrap();
+            for got in [own, passed].map(|reply| outcome(Ok(reply), &asked)) {
+                assert_eq!((got.status, text(&got)), (wanted.status, text(&wanted)), "{path}");
+            }
+        }
+    }
+}
+
+#[test]
 fn a_standby_does_not_read_a_listing_that_has_keys() {
     let written = crate::request::json::of_value(&json!({ "keys": ["a"] }));
     // Whoever read it would leave the space out.

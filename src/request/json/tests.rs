@@ -27,6 +27,17 @@ proptest! {
     }
 
     #[test]
+    fn keys_are_written_as_serde_writes_their_names(
+        names in prop::collection::vec(prop_oneof![8 => "[a-zä/]{0,9}", 1 => "[\\x00-\\x7f]{1,9}"], 0..6),
+    ) {
+        let (keys, data) = (Keys::from_iter(&names), serde_json::json!({ "keys": names }));
+        let json = String::from_utf8(of_keys(&keys)).unwrap();
+        prop_assert_eq!(&json, &data.to_string());
+        prop_assert!(json.contains('\\') || json.len() <= room_for_keys(&keys));
+        prop_assert_eq!(Value::Object(keys.to_data()), data);
+    }
+
+    #[test]
     fn what_needs_no_escape_fits_into_its_room(value in values()) {
         let json = of_value(&value);
         prop_assert!(json.contains(&b'\\') || json.len() <= room_for_value(&value));

@@ -31,6 +31,7 @@ pub(super) fn ready() -> Server {
 pub(super) fn data(reply: Reply) -> Value {
     match reply.body {
         Body::Data(data) => Value::Object(data),
+        Body::Keys(keys) => Value::Object(keys.to_data()),
         Body::Empty => Value::Null,
         other => panic!("{other:?}"),
     }

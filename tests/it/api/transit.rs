@@ -16,6 +16,7 @@ pub(super) fn server() -> Server {
 pub(super) fn data(reply: Reply) -> Value {
     match reply.body {
         Body::Data(data) => Value::Object(data),
+        Body::Keys(keys) => Value::Object(keys.to_data()),
         other => panic!("{other:?}"),
     }
 }

@@ -166,6 +166,7 @@ async fn computed(node: &Node, mut request: Request) -> Option<Result<Value, Err
     let answer = Box::pin(node.running.node.service.answer(request)).await;
     answer.redirect.is_none().then(|| match answer.outcome?.body {
         Body::Data(data) => Ok(Value::Object(data)),
+        Body::Keys(keys) => Ok(Value::Object(keys.to_data())),
         body => panic!("{body:?}"),
     })
 }

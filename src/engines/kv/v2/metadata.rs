@@ -6,9 +6,9 @@ use serde_json::{Map, Value, json};
 
 use super::config::{Config, versions_max};
 use super::secret::Secret;
-use super::{custom, readable, recycled, writable};
+use super::{METADATA, custom, readable, recycled, was_upgraded, writable};
 use crate::framework::{Call, Seconds};
-use crate::request::{Error, Reply};
+use crate::request::{Error, Keys, Reply};
 
 /// Of what is read or deleted: the secret that is there, or those that were.
 #[derive(Deserialize, JsonSchema)]
@@ -119,14 +119,14 @@ pub(super) struct ListMetadata {
 }
 
 pub(super) async fn list(call: &mut Call<'_>, input: ListMetadata) -> Result<Reply, Error> {
-    Ok(Reply::keys(input.names(call)?))
+    Ok(input.keys(call)?.into())
 }
 
 pub(super) async fn list_detailed(
     call: &mut Call<'_>,
     input: ListMetadata,
 ) -> Result<Reply, Error> {
-    let names = input.names(call)?;
+    let names = input.keys(call)?;
     if names.len() > DETAILED_MAX {
         return Err(Error::BadRequest(format!(
             "more than {DETAILED_MAX} keys: ask for fewer with `limit` and `after`"
@@ -138,7 +138,7 @@ pub(super) async fn list_detailed(
     let directory = input.path.trim_end_matches('/');
     let slash = if directory.is_empty() { "" } else { "/" };
     let mut told = Map::new();
-    for name in &names {
+    for name in names.iter() {
         let mut info = json!({});
         if !name.ends_with('/')
             && !input.recycled
@@ -147,9 +147,9 @@ pub(super) async fn list_detailed(
         {
             info = secret.metadata();
         }
-        told.insert(name.clone(), info);
+        told.insert(name.to_owned(), info);
     }
-    Reply::of(&json!({ "key_info": told, "keys": names }))
+    Reply::of(&json!({ "key_info": told, "keys": names.iter().collect::<Value>() }))
 }
 
 impl WriteMetadata {
@@ -185,21 +185,20 @@ impl WriteMetadata {
 }
 
 impl ListMetadata {
-    fn names(&self, call: &mut Call<'_>) -> Result<Vec<String>, Error> {
+    fn keys(&self, call: &mut Call<'_>) -> Result<Keys, Error> {
+        let (mount, Self { path, after, .. }) = (&mut call.storage, self);
         let limit = usize::try_from(self.limit).ok().filter(|limit| *limit > 0);
         let limit = limit.unwrap_or(usize::MAX);
-        let mut names = if self.recycled {
-            recycled::names(&mut call.storage, &self.path)?
-        } else {
-            super::names(&mut call.storage, &self.path, |scope, of| {
-                scope.list_after(of, &self.after, limit)
+        let names = if self.recycled {
+            recycled::names(mount, path)?
+        } else if was_upgraded(mount)? {
+            super::names(mount, path, |scope, of| {
+                Ok(scope.keys_after(of, after, limit)?.iter().map(str::to_owned).collect())
             })?
+        } else {
+            return mount.keys_after(&format!("{METADATA}{path}"), after, limit);
         };
-        if !self.after.is_empty() {
-            names.retain(|name| *name > self.after);
-        }
-        names.truncate(limit);
-        Ok(names)
+        Ok(names.iter().filter(|name| after.is_empty() || *name > after).take(limit).collect())
     }
 }
 

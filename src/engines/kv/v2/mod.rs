@@ -95,12 +95,17 @@ pub(super) fn names(
     list: impl Fn(&mut Scope<'_>, &str) -> Result<Vec<String>, Error>,
 ) -> Result<Vec<String>, Error> {
     let mut names = list(mount, &format!("{METADATA}{directory}"))?;
-    if mount.get_shared::<Timestamp>(UPGRADED)?.is_some() {
+    if was_upgraded(mount)? {
         names.append(&mut list(mount, &format!("{UNVERSIONED}{directory}"))?);
         names.sort_unstable();
         names.dedup();
     }
     Ok(names)
+}
+
+/// Whether secrets may still be in version 1's place.
+fn was_upgraded(mount: &mut Scope<'_>) -> Result<bool, Error> {
+    Ok(mount.get_shared::<Timestamp>(UPGRADED)?.is_some())
 }
 
 /// Of a route that takes nothing but the path.
