@@ -7,7 +7,7 @@ use serde_json::Value;
 use super::Params;
 
 /// Many short texts in two allocations. As values of JSON each has one of its own, and to make, write and wipe
-/// those was four fifths of what a list of 10,000 cost.
+/// those was most of what a list of 10,000 cost.
 #[derive(Clone, Default)]
 pub struct Keys {
     /// All, with nothing between them.
