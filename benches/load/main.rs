@@ -78,6 +78,9 @@ async fn main() -> ExitCode {
         }
     };
     options.programs = Programs::of_environment();
+    // Else the system writes out what a build has left up to half a minute later, and the syncs of whoever
+    // has its turn then wait for tenths of a second. Not in `run`: a test would wait for all other tests' files.
+    rustix::fs::syncfs(std::fs::File::open(&options.folder).unwrap()).unwrap();
     let [mut interrupt, mut terminate] =
         [SignalKind::interrupt(), SignalKind::terminate()].map(|kind| signal(kind).unwrap());
     tokio::select! {

@@ -17,11 +17,6 @@ pub(crate) async fn run(options: &Options) -> Report {
     let mut targets = start(options, folder.path(), database.as_ref()).await;
     targets.iter().for_each(Target::print_memory);
     println!();
-    // Else the system writes out what a build has left up to half a minute later, and the syncs of whoever
-    // has its turn then wait for tenths of a second. A test would wait for all other tests' files.
-    if !cfg!(test) {
-        rustix::fs::syncfs(std::fs::File::open(folder.path()).unwrap()).unwrap();
-    }
     let before = machine::State::now();
     let mut report = Report::default();
     if let Some(growth) = &options.growth {
