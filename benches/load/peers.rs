@@ -41,7 +41,7 @@ pub(crate) struct Etcd {
 }
 
 impl Etcd {
-    async fn start(folder: &Path) -> Self {
+    pub(crate) async fn start(folder: &Path) -> Self {
         fs::create_dir_all(folder).unwrap();
         let nodes: Vec<_> = (1..=3).map(|number| (number, free_port(), free_port())).collect();
         let url = |port: u16| format!("http://127.0.0.1:{port}");
@@ -105,7 +105,7 @@ struct PutRequest {
 }
 
 #[derive(Clone, PartialEq, prost::Message)]
-struct Empty {}
+pub(crate) struct Empty {}
 
 /// `etcdserverpb.StatusResponse`, as far as it is used.
 #[derive(Clone, PartialEq, prost::Message)]
@@ -132,12 +132,18 @@ impl Put {
 
     /// Whether its node does.
     async fn leads(&mut self) -> bool {
-        let status = self.call("/etcdserverpb.Maintenance/Status", Empty {}).await;
-        let Some(StatusResponse { header: Some(header), leader }) = status else { return false };
-        header.member_id == leader
+        self.member_and_leader().await.is_some_and(|(member, leader)| member == leader)
     }
 
-    async fn call<Q, A>(&mut self, path: &'static str, request: Q) -> Option<A>
+    /// The ids of its node, and of whom that takes for the leader.
+    pub(crate) async fn member_and_leader(&mut self) -> Option<(u64, u64)> {
+        let status: StatusResponse =
+            self.call("/etcdserverpb.Maintenance/Status", Empty {}).await?;
+        Some((status.header?.member_id, status.leader))
+    }
+
+    /// `None` where it fails.
+    pub(crate) async fn call<Q, A>(&mut self, path: &'static str, request: Q) -> Option<A>
     where
         Q: prost::Message + 'static,
         A: prost::Message + Default + 'static,

@@ -239,6 +239,58 @@ async fn clients_follow_the_leader() {
 }
 
 #[tokio::test]
+async fn turn_notices_that_another_node_leads_at_its_end() {
+    static BEGUN: tokio::sync::Notify = tokio::sync::Notify::const_new();
+    static TELLING: work::Work = work::Work {
+        name: "telling",
+        need: work::Need::Secrets,
+        ask: |_, _, _| {
+            BEGUN.notify_one();
+            (Method::GET, "sys/health".to_owned(), Bytes::new())
+        },
+    };
+    // One request a turn.
+    let options = parse("work=kv-read seconds=0.001 rate=1 rounds=1").unwrap();
+    let folder = tempfile::tempdir().unwrap();
+    let targets = run::start(&options, folder.path(), None).await;
+    let Target::Vault(cluster, _) = &targets[0] else { panic!("ours come first") };
+    let load = options::Load { work: &TELLING, clients: 1, through: options::Through::Active };
+    let notices =
+        async || offer::in_turn(&targets, &load, &options).await[0].rounds[0].leader_changed;
+    let step_down = async || {
+        BEGUN.notified().await;
+        cluster.write("sys/step-down", &json!({})).await;
+    };
+    // On a busy machine leadership may move too late, come back, or move unasked.
+    wait("a turn with an election", || async { tokio::join!(notices(), step_down()).0 }).await;
+    wait("a turn without one", || async { !notices().await }).await;
+}
+
+#[tokio::test]
+async fn leader_of_etcd_is_found_wherever_it_is() {
+    /// `etcdserverpb.MoveLeaderRequest`.
+    #[derive(Clone, PartialEq, prost::Message)]
+    struct MoveLeaderRequest {
+        #[prost(uint64, tag = "1")]
+        target_id: u64,
+    }
+    let folder = tempfile::tempdir().unwrap();
+    let etcd = peers::Etcd::start(folder.path()).await;
+    for next in [1, 2, 0] {
+        let (target_id, _) = etcd.client(next, 0).await.member_and_leader().await.unwrap();
+        wait("etcd's leader to hand over", || async {
+            let mut leader = etcd.client(etcd.leader().await, 0).await;
+            // A follower refuses this.
+            let request = MoveLeaderRequest { target_id };
+            let moved: Option<peers::Empty> =
+                leader.call("/etcdserverpb.Maintenance/MoveLeader", request).await;
+            moved.is_some() && etcd.leader().await == next
+        })
+        .await;
+    }
+}
+
+#[tokio::test]
 async fn nodes_accept_all_work_that_needs_little_to_be_there() {
     use work::Need::{Database, Entities, Names, Versions};
     let mut options =
