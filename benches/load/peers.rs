@@ -124,6 +124,11 @@ struct ResponseHeader {
 }
 
 impl Put {
+    /// Another client, on the same connection.
+    pub(crate) fn beside(&self, client: usize) -> Self {
+        Self { grpc: self.grpc.clone(), client }
+    }
+
     pub(crate) async fn send(&mut self, number: usize) -> bool {
         let key = format!("load/{}/{}", self.client, number % 100).into_bytes();
         let request = PutRequest { key, value: vec![b'p'; 1024] };

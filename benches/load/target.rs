@@ -92,8 +92,18 @@ impl Target {
                 }
             }
             Self::Etcd(etcd) if load.work.name == "kv-write" => {
+                let mut shared = Vec::new();
+                if options.http2 {
+                    for node in 0..3 {
+                        shared.push(etcd.client(node, 0).await);
+                    }
+                }
                 for client in 0..load.clients {
-                    let put = etcd.client(node_of(load.through, leader, client), client).await;
+                    let node = node_of(load.through, leader, client);
+                    let put = match shared.get(node) {
+                        Some(shared) => shared.beside(client),
+                        None => etcd.client(node, client).await,
+                    };
                     askers.push(Asker::Put(put));
                 }
             }
