@@ -34,6 +34,7 @@ pub(crate) async fn measure(targets: &[Target], options: &Options, report: &mut 
             }
         }
     }
+    report.end_table(options);
 }
 
 /// The names of all that have goals, but for what needs a database.

@@ -63,7 +63,7 @@ pub(crate) async fn measure(
         for load in &loads {
             let results = offer::in_turn(targets, load, options).await;
             report.row(load, &results);
-            let work = format!("{}, {}, {:?}", load.work.name, load.clients, load.through);
+            let work = load.to_string();
             if let Some(judged) = small.map(|at| goals::of_growth(&results[0], &results[at])) {
                 report.verdicts.add(format_args!("{grown}: {work}"), judged);
             }
@@ -78,6 +78,7 @@ pub(crate) async fn measure(
                 }
             }
         }
+        report.end_table(options);
         there = *size;
     }
     if let Some(file) = &options.figure {

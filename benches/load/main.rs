@@ -11,6 +11,7 @@
 //! * `rate=1000`: so many requests begin each second, whatever has been answered (open loop);
 //!   the latency of one that has to wait for its client's last answer counts from when it was due.
 //!   Without it each client asks again once it has its answer.
+//! * `histogram=1`: after a table, how many requests took how long, for each load and server.
 //! * `tls=1`: TLS 1.3. `audit=1`: into a file. `http2=1`: one connection for all clients of a node, of etcd's too.
 //! * `peers=etcd,nginx`: three of etcd beside writes (`put`, without TLS), an nginx beside reads
 //!   (one file of that size, over TLS); both of Debian's packages. `peers=proxy`: beside loads through a
@@ -44,6 +45,7 @@
 mod figure;
 mod goals;
 mod growth;
+mod histograms;
 mod machine;
 mod measured;
 #[path = "../nodes/mod.rs"]

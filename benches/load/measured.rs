@@ -6,6 +6,8 @@ use crate::probe::Probes;
 
 #[derive(Default)]
 pub(crate) struct Measured {
+    /// The target's name.
+    pub(crate) whose: &'static str,
     /// None where the target does no such work.
     pub(crate) rounds: Vec<Round>,
     /// The most RssAnon that a node was seen to have.

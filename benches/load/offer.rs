@@ -17,7 +17,8 @@ pub(crate) async fn in_turn(targets: &[Target], load: &Load, options: &Options) 
 
 /// As [`in_turn`], each with a load of its own.
 pub(crate) async fn each_in_turn(turns: &[(&Target, &Load)], options: &Options) -> Vec<Measured> {
-    let mut results: Vec<_> = turns.iter().map(|_| Measured::default()).collect();
+    let empty = |whose| Measured { whose, ..Measured::default() };
+    let mut results: Vec<_> = turns.iter().map(|(target, _)| empty(target.name())).collect();
     for round in 0..options.rounds {
         for place in order(round, turns.len()) {
             let (target, load) = turns[place];

@@ -1,5 +1,6 @@
 //! What the command line asks for.
 
+use std::fmt;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
@@ -15,6 +16,7 @@ pub(crate) struct Options {
     pub(crate) rounds: usize,
     /// Requests a second, of all clients together.
     pub(crate) rate: Option<f64>,
+    pub(crate) histogram: bool,
     pub(crate) tls: bool,
     pub(crate) audit: bool,
     pub(crate) http2: bool,
@@ -51,6 +53,12 @@ pub(crate) struct Load {
     pub(crate) through: Through,
 }
 
+impl fmt::Display for Load {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{}, {}, {:?}", self.work.name, self.clients, self.through)
+    }
+}
+
 /// The servers that are run.
 #[derive(Default)]
 pub(crate) struct Programs {
@@ -82,6 +90,7 @@ impl Options {
             time: Duration::from_secs(2),
             rounds: 3,
             rate: None,
+            histogram: false,
             tls: false,
             audit: false,
             http2: false,
@@ -131,6 +140,7 @@ impl Options {
             "seconds" => self.time = Duration::from_secs_f64(positive(value)?),
             "rounds" => self.rounds = count(value)?,
             "rate" => self.rate = Some(positive(value)?),
+            "histogram" => self.histogram = one_of(value, SWITCH)?,
             "tls" => self.tls = one_of(value, SWITCH)?,
             "audit" => self.audit = one_of(value, SWITCH)?,
             "http2" => self.http2 = one_of(value, SWITCH)?,

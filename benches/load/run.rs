@@ -28,6 +28,7 @@ pub(crate) async fn run(options: &Options) -> Report {
         for load in options.loads() {
             report.row(&load, &offer::in_turn(&targets, &load, options).await);
         }
+        report.end_table(options);
     }
     println!("{}\n{}", report.verdicts, before.until_now());
     targets.iter().for_each(Target::print_memory);

@@ -1,7 +1,8 @@
 //! Results as Markdown.
 
+use crate::histograms::Histograms;
 use crate::measured::Measured;
-use crate::options::Load;
+use crate::options::{Load, Options};
 use crate::probe::Probes;
 use crate::target::Target;
 use crate::verdicts::Verdicts;
@@ -12,6 +13,8 @@ pub(crate) struct Report {
     pub(crate) verdicts: Verdicts,
     /// Requests that the first cluster has failed.
     pub(crate) failed: usize,
+    /// Of the rows of the table that is being printed.
+    histograms: Histograms,
 }
 
 pub(crate) fn head(targets: &[Target]) {
@@ -31,6 +34,7 @@ pub(crate) fn head(targets: &[Target]) {
 impl Report {
     pub(crate) fn row(&mut self, load: &Load, results: &[Measured]) {
         self.failed += results[0].failed();
+        results.iter().for_each(|result| self.histograms.add(load, result));
         print!("| {} | {} | {:?} |", load.work.name, load.clients, load.through);
         print!(" {} | {} |", results[0].probes, cell(&results[0]));
         let own = results[0].figures();
@@ -41,6 +45,13 @@ impl Report {
             }
         }
         println!();
+    }
+
+    pub(crate) fn end_table(&mut self, options: &Options) {
+        let histograms = std::mem::take(&mut self.histograms);
+        if options.histogram {
+            print!("{histograms}");
+        }
     }
 }
 

@@ -13,6 +13,7 @@
 mod figure;
 mod goals;
 mod growth;
+mod histograms;
 mod machine;
 mod measured;
 #[path = "../nodes/mod.rs"]
@@ -59,6 +60,21 @@ fn figures_are_the_median_rate_and_of_all_requests_otherwise() {
         "300; 1.00, 1.00, 1.00; 100; 20"
     );
     assert_eq!(table::cell(&of([])), "");
+}
+
+#[test]
+fn histogram_counts_each_request_of_all_rounds_once_up_to_and_with_its_bound() {
+    let rounds = [(1, 0), (2, 2), (3, 3), (4, 5), (5, 1000), (6, 1001)];
+    let rounds = rounds.map(|(count, milliseconds)| round(count, milliseconds, 0));
+    let mut histograms = histograms::Histograms::default();
+    histograms.add("reads", &Measured { whose: "ours", ..of(rounds) });
+    histograms.add("reads", &Measured { whose: "etcd", ..of([]) });
+    let wanted = "
+| Requests, by milliseconds at most | 0.1 | 0.2 | 0.5 | 1 | 2 | 5 | 10 | 20 | 50 | 100 | 200 | 500 | 1000 | Longer |
+|---|---|---|---|---|---|---|---|---|---|---|---|---|---|---|
+| reads: ours | 1 | 0 | 0 | 0 | 2 | 7 | 0 | 0 | 0 | 0 | 0 | 0 | 5 | 6 |
+";
+    assert_eq!(histograms.to_string(), wanted);
 }
 
 #[test]
