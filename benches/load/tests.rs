@@ -298,7 +298,7 @@ async fn leader_of_etcd_is_found_wherever_it_is() {
             let mut leader = etcd.client(etcd.leader().await, 0).await;
             // A follower refuses this.
             let request = MoveLeaderRequest { target_id };
-            let moved: Option<peers::Empty> =
+            let moved: Option<()> =
                 leader.call("/etcdserverpb.Maintenance/MoveLeader", request).await;
             moved.is_some() && etcd.leader().await == next
         })
