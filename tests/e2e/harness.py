@@ -138,7 +138,12 @@ class Process:
             raise AssertionError(f"{error}\n{self.output()}") from None
 
     def signal(self, number):
+        """After SIGSTOP, it returns once all threads stand still."""
         self.popen.send_signal(number)
+        if number == signal.SIGSTOP and self.is_running():
+            # They go on until the one that takes the signal has had a processor: long enough to acknowledge a write.
+            states = os.WSTOPPED | os.WEXITED | os.WNOHANG | os.WNOWAIT
+            wait_for("all threads to stop", lambda: os.waitid(os.P_PID, self.popen.pid, states), every=0.001)
 
     def stop(self):
         """As an operator would: SIGTERM. The exit status."""
