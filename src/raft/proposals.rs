@@ -9,7 +9,7 @@ use futures_util::{Stream, StreamExt as _};
 use openraft::errors::{ClientWriteError, Fatal, RaftError};
 use openraft::raft::WriteResult;
 use tokio::runtime::Handle;
-use tokio::sync::{Notify, oneshot};
+use tokio::sync::oneshot;
 use tokio::time::{Instant, timeout};
 
 use super::Raft;
@@ -31,8 +31,6 @@ pub(super) struct Proposals {
     callers: Callers,
     statuses: Arc<Statuses>,
     gathered: Mutex<Gathered>,
-    /// Told when [`ENOUGH`] wait.
-    has_enough: Notify,
 }
 
 #[derive(Default)]
@@ -49,8 +47,8 @@ struct Gathered {
 
 impl Proposals {
     pub(super) fn new(raft: Raft, runtime: Handle, statuses: Arc<Statuses>) -> Arc<Self> {
-        let (callers, gathered, has_enough) = Default::default();
-        Arc::new(Self { raft, runtime, callers, statuses, gathered, has_enough })
+        let (callers, gathered) = Default::default();
+        Arc::new(Self { raft, runtime, callers, statuses, gathered })
     }
 
     /// Waits until the entry is applied. One that comes alone goes at once; while some are under way,
@@ -63,9 +61,6 @@ impl Proposals {
         let begins = {
             let mut gathered = self.lock();
             gathered.waiting.push((entry, sender));
-            if gathered.waiting.len() == ENOUGH {
-                self.has_enough.notify_one();
-            }
             !std::mem::replace(&mut gathered.is_at_work, true)
         };
         if begins {
@@ -74,22 +69,6 @@ impl Proposals {
             self.runtime.spawn(async move { group.run().await });
         }
         answer.await.unwrap_or(Err(RaftError::Fatal(Fatal::Stopped)))
-    }
-
-    /// Until the requests that are ready have joined the next group, or [`ENOUGH`] have.
-    async fn gather(&self) {
-        let before = self.lock().before;
-        let enough = async {
-            // What is told may be of an earlier group.
-            while self.lock().waiting.len() < ENOUGH {
-                self.has_enough.notified().await;
-            }
-        };
-        tokio::select! {
-            biased;
-            () = enough => {}
-            () = self.callers.let_run(before, TURNS) => {}
-        }
     }
 
     /// Where a group takes three times as long as usual, a disk or a node is held up: followers that rest step in.
@@ -122,7 +101,8 @@ struct Group {
 impl Group {
     async fn run(&mut self) {
         loop {
-            self.proposals.gather().await;
+            let before = self.proposals.lock().before;
+            self.proposals.callers.let_run(before, TURNS).await;
             let waiting = {
                 let mut gathered = self.proposals.lock();
                 if gathered.waiting.is_empty() {
@@ -172,10 +152,3 @@ const GROUP_TIME_MAX: Duration = Duration::from_millis(10);
 /// Of the requests' threads before a group goes: for the last one's answers to be sent, for their clients' next
 /// requests to be read, and for those to run. A turn without work takes microseconds.
 const TURNS: usize = 3;
-
-/// A group of so many waits for no more: they would save little, and can run while this one is on its way to the disks.
-/// With all writers in one group, processors idle for that time.
-const ENOUGH: usize = 32;
-
-#[cfg(test)]
-mod tests;
