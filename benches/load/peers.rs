@@ -3,9 +3,11 @@
 
 mod etcd;
 mod nginx;
+mod proxy;
 
 pub(crate) use etcd::{Etcd, Put};
-pub(crate) use nginx::{Nginx, Proxy};
+pub(crate) use nginx::Nginx;
+pub(crate) use proxy::Proxy;
 
 use std::fs;
 use std::path::Path;

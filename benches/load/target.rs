@@ -63,7 +63,8 @@ impl Target {
         match self {
             Self::Vault(cluster, _) => cluster.active().await,
             Self::Etcd(etcd) => etcd.leader().await,
-            Self::Nginx(_) | Self::Proxy(..) => 0,
+            Self::Proxy(proxy, _) => proxy.leader().await,
+            Self::Nginx(_) => 0,
         }
     }
 
@@ -114,7 +115,7 @@ impl Target {
             }
             Self::Proxy(proxy, prepared) if load.through == Through::Standby => {
                 for client in 0..load.clients {
-                    let address = proxy.address().clone();
+                    let address = proxy.address(leader).clone();
                     let sender = Sender::http1(&address).await.unwrap();
                     askers.push(asker(sender, address, prepared.clone(), load, client));
                 }

@@ -227,19 +227,20 @@ async fn node_that_does_not_start_is_not_waited_for() {
 }
 
 #[tokio::test]
-async fn clients_follow_the_leader() {
-    let options = parse("work=kv-read clients=1 through=active,standby").unwrap();
+async fn clients_and_the_proxy_follow_the_leader() {
+    let options = parse("work=kv-read clients=1 through=active,standby peers=proxy").unwrap();
     let folder = tempfile::tempdir().unwrap();
     let targets = run::start(&options, folder.path(), None).await;
     let Target::Vault(cluster, _) = &targets[0] else { panic!("ours come first") };
-    let statuses = async |leader| {
+    let statuses = async |target: &Target| {
         let mut statuses = Vec::new();
         for load in options.loads() {
-            let mut askers = targets[0].askers(&load, leader, &options).await;
-            let Asker::Http { sender, .. } = &mut askers[0] else { panic!("ours speak HTTP") };
-            let address = &cluster.nodes[0].address;
-            let health = address.request(Method::GET, "sys/health", "", Bytes::new());
-            statuses.push(sender.send(health).await.0);
+            for asker in target.askers(&load, target.leader().await, &options).await {
+                let Asker::Http { mut sender, .. } = asker else { panic!("ours speak HTTP") };
+                let address = &cluster.nodes[0].address;
+                let health = address.request(Method::GET, "sys/health", "", Bytes::new());
+                statuses.push(sender.send(health).await.0);
+            }
         }
         statuses
     };
@@ -249,9 +250,34 @@ async fn clients_follow_the_leader() {
         if leader == 0 {
             cluster.write("sys/step-down", &json!({})).await;
         }
-        leader != 0 && statuses(leader).await == [200, 429]
+        leader != 0
+            && statuses(&targets[0]).await == [200, 429]
+            && statuses(&targets[1]).await == [200]
     })
     .await;
+}
+
+#[tokio::test]
+async fn clients_share_a_connection_only_with_http2_and_then_those_of_etcd_too() {
+    let arguments = "work=kv-write clients=5 through=active peers=etcd";
+    let folder = tempfile::tempdir().unwrap();
+    let targets = run::start(&parse(arguments).unwrap(), folder.path(), None).await;
+    for (http2, wanted) in [(0, 5), (1, 1)] {
+        let options = parse(&format!("{arguments} http2={http2}")).unwrap();
+        let load = options.loads().into_iter().next().unwrap();
+        for target in &targets {
+            let port = match target {
+                Target::Vault(cluster, _) => cluster.nodes[0].address.port,
+                Target::Etcd(etcd) => etcd.port(0),
+                Target::Nginx(_) | Target::Proxy(..) => panic!("not asked for"),
+            };
+            wait("earlier connections to close", || async { connections_to(port) == 0 }).await;
+            let _askers = target.askers(&load, 0, &options).await;
+            // Some only looked whether the node listens.
+            let what = format!("{wanted} connections to {}", target.name());
+            wait(&what, || async { connections_to(port) == wanted }).await;
+        }
+    }
 }
 
 #[tokio::test]
@@ -355,6 +381,18 @@ fn of<const N: usize>(rounds: [Round; N]) -> Measured {
 
 fn verdicts(judged: &[Judged]) -> Vec<Verdict> {
     judged.iter().map(Judged::verdict).collect()
+}
+
+/// Of this process, to that port on loopback.
+fn connections_to(port: u16) -> usize {
+    let files = std::fs::read_dir("/proc/self/fd").unwrap();
+    let own: Vec<_> = files.filter_map(|file| file.ok()?.path().read_link().ok()).collect();
+    let peer = format!(":{port:04X}");
+    // See proc_net(5).
+    let sockets = std::fs::read_to_string("/proc/self/net/tcp").unwrap();
+    let sockets = sockets.lines().map(|line| line.split_whitespace().collect::<Vec<_>>());
+    let is_own = |inode| own.contains(&format!("socket:[{inode}]").into());
+    sockets.filter(|socket| socket[2].ends_with(&peer) && is_own(socket[9])).count()
 }
 
 /// Of a server that counts its requests, and gives each this status.

@@ -55,10 +55,15 @@ impl Etcd {
     }
 
     pub(crate) async fn client(&self, node: usize, client: usize) -> Put {
-        let address = format!("http://127.0.0.1:{}", self.ports[node]);
+        let address = format!("http://127.0.0.1:{}", self.port(node));
         let endpoint = Channel::from_shared(address).unwrap();
         wait("etcd to listen", || async { endpoint.connect().await.is_ok() }).await;
         Put { grpc: tonic::client::Grpc::new(endpoint.connect().await.unwrap()), client }
+    }
+
+    /// For clients.
+    pub(crate) fn port(&self, node: usize) -> u16 {
+        self.ports[node]
     }
 
     pub(crate) fn processor_ticks(&self) -> u64 {

@@ -1,4 +1,4 @@
-//! nginx: with a file as the peer for reads, and as a proxy in a standby's place.
+//! nginx; with a file it is the peer for reads.
 
 use std::fs;
 use std::path::Path;
@@ -7,13 +7,13 @@ use std::process::Command;
 use hyper::Method;
 
 use super::Process;
-use crate::nodes::{Address, Certificate, Cluster, Node, Sender, free_port, processor_ticks, wait};
+use crate::nodes::{Address, Certificate, Sender, free_port, processor_ticks, wait};
 use crate::target::Asker;
 
 /// One worker, which is one core's.
 pub(crate) struct Nginx {
     process: Process,
-    address: Address,
+    pub(super) address: Address,
 }
 
 impl Nginx {
@@ -26,7 +26,7 @@ impl Nginx {
     }
 
     /// `http` and `server`: directives for these blocks.
-    async fn start(folder: &Path, address: Address, http: &str, server: &str) -> Self {
+    pub(super) async fn start(folder: &Path, address: Address, http: &str, server: &str) -> Self {
         let listen = match &address.tls {
             None => format!("listen 127.0.0.1:{};", address.port),
             Some(tls) => format!(
@@ -61,43 +61,5 @@ impl Nginx {
 
     pub(crate) fn processor_ticks(&self) -> u64 {
         processor_ticks(self.process.0.id())
-    }
-}
-
-/// An nginx that passes requests to the active node as they are, over connections that it keeps, with
-/// TLS where the node's listener has it. A standby always has TLS to the active node.
-pub(crate) struct Proxy {
-    nginx: Nginx,
-    /// Their processes.
-    nodes: Vec<u32>,
-}
-
-impl Proxy {
-    pub(super) async fn start(folder: &Path, cluster: &Cluster) -> Self {
-        let active = &cluster.nodes[cluster.active().await].address;
-        let scheme = if active.tls.is_some() { "https" } else { "http" };
-        let upstream = format!(
-            "upstream active {{ server 127.0.0.1:{}; keepalive 256; keepalive_requests 100000000; }}",
-            active.port
-        );
-        // Whole bodies fit into memory, and are read at once.
-        let location = format!(
-            "client_body_buffer_size 256k;\n\
-             location / {{ proxy_pass {scheme}://active; proxy_http_version 1.1;\n\
-             proxy_set_header Connection \"\"; proxy_buffering off; proxy_buffer_size 256k;\n\
-             proxy_buffers 4 256k; proxy_ssl_protocols TLSv1.3; }}"
-        );
-        let address = Address { port: free_port(), tls: active.tls.clone() };
-        let nginx = Nginx::start(folder, address, &upstream, &location).await;
-        Self { nginx, nodes: cluster.nodes.iter().map(Node::id).collect() }
-    }
-
-    pub(crate) fn address(&self) -> &Address {
-        &self.nginx.address
-    }
-
-    /// With the nodes'.
-    pub(crate) fn processor_ticks(&self) -> u64 {
-        self.nginx.processor_ticks() + self.nodes.iter().copied().map(processor_ticks).sum::<u64>()
     }
 }
