@@ -27,6 +27,8 @@ pub(crate) struct Round {
     pub(crate) ticks: u64,
     /// Likewise, of this program, which shares the processors with them.
     pub(crate) loader_ticks: u64,
+    /// Percent of the processors' time that the host withheld.
+    pub(crate) stolen: f64,
     /// Another node led at its end: the clients did not ask whom they were meant to.
     pub(crate) leader_changed: bool,
 }
@@ -42,6 +44,8 @@ pub(crate) struct Figures {
     pub(crate) cost: f64,
     /// Likewise, of this program.
     pub(crate) loader_cost: f64,
+    /// Percent of the processors' time: the mean of the rounds.
+    pub(crate) stolen: f64,
 }
 
 impl Measured {
@@ -87,6 +91,7 @@ impl Figures {
             latency: [500, 990, 999].map(percentile),
             cost: for_one(|round| round.ticks),
             loader_cost: for_one(|round| round.loader_ticks),
+            stolen: rounds.iter().map(|round| round.stolen).sum::<f64>() / rounds.len() as f64,
         })
     }
 

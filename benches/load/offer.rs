@@ -4,6 +4,7 @@ use std::time::Duration;
 
 use tokio::time::{Instant, sleep, sleep_until, timeout_at};
 
+use crate::machine::State;
 use crate::measured::{Measured, Round};
 use crate::nodes::processor_ticks;
 use crate::options::{Load, Options};
@@ -40,11 +41,12 @@ async fn turn(target: &Target, load: &Load, options: &Options, result: &mut Meas
         return;
     }
     let loader_ticks = || processor_ticks(std::process::id());
-    let before = (target.processor_ticks(), loader_ticks());
+    let before = (target.processor_ticks(), loader_ticks(), State::now());
     let mut round = tokio::select! {
         round = offer(askers, options.time, options.rate) => round,
         never = watch_memory(target, &mut result.kibibytes_max) => match never {},
     };
+    round.stolen = State::now().stolen_since(&before.2);
     round.loader_ticks = loader_ticks() - before.1;
     // Those of a node that has ended are gone.
     round.ticks = ticks_once_quiet(target).await.saturating_sub(before.0);

@@ -65,6 +65,7 @@ pub(crate) fn cell(result: &Measured) -> String {
         format!("{:.0}", figures.loader_cost),
     ];
     parts.extend(result.kibibytes_max.map(|most| format!("{:.0} MB", megabytes(most))));
+    parts.extend((figures.stolen >= STOLEN_MIN).then(|| format!("{:.0} % stolen", figures.stolen)));
     for (count, what) in [(result.failed(), "failed"), (result.leader_changes(), "new leaders")] {
         parts.extend((count > 0).then(|| format!("{count} {what}")));
     }
@@ -74,3 +75,6 @@ pub(crate) fn cell(result: &Measured) -> String {
 pub(crate) fn megabytes(kibibytes: u64) -> f64 {
     kibibytes as f64 * 1024.0 / 1e6
 }
+
+/// Percent. A run's average hides it where the host withholds time just during one kind of turn.
+const STOLEN_MIN: f64 = 2.0;

@@ -63,6 +63,17 @@ fn figures_are_the_median_rate_and_of_all_requests_otherwise() {
 }
 
 #[test]
+fn cell_tells_the_time_that_was_stolen_in_its_own_turns_where_that_is_much() {
+    let before = machine::State::of("cpu  10 0 10 10 0 0 0 50 7 0\ncpu0 1 0 1 1 0 0 0 1 0 0\n");
+    // A guest's time is in the first field already.
+    let after = machine::State::of("cpu  150 0 40 10 6 0 4 70 99 0\n");
+    let with = |stolen| Round { stolen, ..round(100, 1, 1) };
+    let cell = |stolen| table::cell(&of([with(0.0), with(stolen)]));
+    assert_eq!(cell(after.stolen_since(&before)), "100; 1.00, 1.00, 1.00; 100; 100; 5 % stolen");
+    assert_eq!(cell(3.9), "100; 1.00, 1.00, 1.00; 100; 100");
+}
+
+#[test]
 fn histogram_counts_each_request_of_all_rounds_once_up_to_and_with_its_bound() {
     let rounds = [(1, 0), (2, 2), (3, 3), (4, 5), (5, 1000), (6, 1001)];
     let rounds = rounds.map(|(count, milliseconds)| round(count, milliseconds, 0));
