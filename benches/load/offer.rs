@@ -41,15 +41,16 @@ async fn turn(target: &Target, load: &Load, options: &Options, result: &mut Meas
         return;
     }
     let loader_ticks = || processor_ticks(std::process::id());
-    let before = (target.processor_ticks(), loader_ticks(), State::now());
+    let (nodes_before, loader_before) = (target.processor_ticks(), loader_ticks());
+    let machine_before = State::now();
     let mut round = tokio::select! {
         round = offer(askers, options.time, options.rate) => round,
         never = watch_memory(target, &mut result.kibibytes_max) => match never {},
     };
-    round.stolen = State::now().stolen_since(&before.2);
-    round.loader_ticks = loader_ticks() - before.1;
+    round.stolen = State::now().stolen_since(&machine_before);
+    round.loader_ticks = loader_ticks() - loader_before;
     // Those of a node that has ended are gone.
-    round.ticks = ticks_once_quiet(target).await.saturating_sub(before.0);
+    round.ticks = ticks_once_quiet(target).await.saturating_sub(nodes_before);
     round.leader_changed = target.leader().await != leader;
     result.rounds.push(round);
     result.probes.take();

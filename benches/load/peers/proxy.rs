@@ -11,7 +11,7 @@ use crate::nodes::{Address, Cluster, Node, Sender, first_of, free_port, processo
 /// Passes requests to the active node as they are, over connections that it keeps, with TLS where the
 /// node's listener has it. A standby always has TLS to the active node.
 pub(crate) struct Proxy {
-    /// One before each node, since any may come to lead.
+    /// One in front of each node, since any may come to lead.
     fronts: Vec<Nginx>,
     /// Their processes.
     nodes: Vec<u32>,
@@ -21,7 +21,7 @@ impl Proxy {
     pub(super) async fn start(folder: &Path, cluster: &Cluster) -> Self {
         let mut fronts = Vec::new();
         for node in &cluster.nodes {
-            fronts.push(before(&node.address, &folder.join(node.number.to_string())).await);
+            fronts.push(front_of(&node.address, &folder.join(node.number.to_string())).await);
         }
         Self { fronts, nodes: cluster.nodes.iter().map(Node::id).collect() }
     }
@@ -48,7 +48,7 @@ impl Proxy {
     }
 }
 
-async fn before(node: &Address, folder: &Path) -> Nginx {
+async fn front_of(node: &Address, folder: &Path) -> Nginx {
     let scheme = if node.tls.is_some() { "https" } else { "http" };
     let upstream = format!(
         "upstream node {{ server 127.0.0.1:{}; keepalive 256; keepalive_requests 100000000; }}",
