@@ -1,4 +1,4 @@
-//! Counts by valgrind, beside those on record.
+//! Counts of a run under valgrind, beside those on record.
 
 use std::collections::BTreeMap;
 use std::fmt::Write as _;
@@ -10,7 +10,7 @@ use crate::COUNTED;
 
 /// What may be more without a reason: counts differ a little from run to run.
 const MORE_MAX: f64 = 1.05;
-/// For instructions of another compiler than those on record are of.
+/// For instructions and bytes of another compiler than those on record are of: it lays out futures otherwise.
 const MORE_OF_ANOTHER_COMPILER_MAX: f64 = 1.5;
 
 /// Exits with 1 where a request costs more than is on record.
@@ -18,9 +18,10 @@ pub(crate) fn compare() {
     let file = Path::new(env!("CARGO_MANIFEST_DIR")).join("benches/requests/costs.tsv");
     let known = fs::read_to_string(&file).unwrap_or_default();
     let compiler = compiler();
-    let instructions_max =
+    let compiled_max =
         if known.starts_with(&compiler) { MORE_MAX } else { MORE_OF_ANOTHER_COMPILER_MAX };
-    let more_max = [("instructions", instructions_max), ("allocations", MORE_MAX)];
+    let more_max =
+        [("instructions", compiled_max), ("allocations", MORE_MAX), ("bytes", compiled_max)];
     let known: BTreeMap<&str, Vec<f64>> = known
         .lines()
         .skip(2)
@@ -29,10 +30,10 @@ pub(crate) fn compare() {
             Some((name, numbers.split('\t').filter_map(|number| number.parse().ok()).collect()))
         })
         .collect();
-    let mut text = format!("{compiler}request\tinstructions\tallocations\n");
+    let mut text = format!("{compiler}request\tinstructions\tallocations\tbytes\n");
     let mut has_more = false;
     for (name, count) in count() {
-        writeln!(text, "{name}\t{}\t{}", count[0], count[1]).unwrap();
+        writeln!(text, "{name}\t{}\t{}\t{}", count[0], count[1], count[2]).unwrap();
         for ((what, more_max), (now, number)) in more_max.iter().zip(count.iter().zip(0..)) {
             let before = known.get(name.as_str()).and_then(|known| known.get(number)).copied();
             let before = before.unwrap_or_default();
@@ -56,8 +57,8 @@ fn compiler() -> String {
     String::from_utf8(done.stdout).unwrap()
 }
 
-/// Of one request: instructions and allocations.
-fn count() -> Vec<(String, [u64; 2])> {
+/// Of one request: instructions, allocations, and their bytes.
+fn count() -> Vec<(String, [u64; 3])> {
     let folder = tempfile::tempdir().unwrap();
     let profile = folder.path().join("profile");
     let done = Command::new("valgrind")
@@ -71,12 +72,14 @@ fn count() -> Vec<(String, [u64; 2])> {
         .output()
         .expect("valgrind is installed");
     assert!(done.status.success(), "{}", String::from_utf8_lossy(&done.stderr));
-    let names = String::from_utf8(done.stdout).unwrap();
-    let read = |(name, number): (&str, usize)| {
+    let printed = String::from_utf8(done.stdout).unwrap();
+    let read = |(line, number): (&str, usize)| {
+        let (name, bytes) = line.split_once('\t').unwrap();
         let part = fs::read_to_string(profile.with_extension(format!("{number}-01"))).unwrap();
-        (name.to_owned(), [instructions(&part), allocations(&part)].map(|sum| sum / COUNTED as u64))
+        let sums = [instructions(&part), allocations(&part), bytes.parse().unwrap()];
+        (name.to_owned(), sums.map(|sum| sum / COUNTED as u64))
     };
-    names.lines().zip((2..).step_by(2)).map(read).collect()
+    printed.lines().zip((2..).step_by(2)).map(read).collect()
 }
 
 fn instructions(profile: &str) -> u64 {

@@ -3,7 +3,7 @@
 //!
 //! * `cargo bench --bench requests`: microseconds each.
 //! * `cargo test --bench requests -- count`: instructions and allocations each, as valgrind counts
-//!   them, beside those on record in `costs.tsv`; fails where one is 5 % higher. They depend on the build,
+//!   them, and the bytes allocated, beside those on record in `costs.tsv`; fails where one is 5 % higher. They depend on the build,
 //!   not on the machine's load. `STRONGROOM_WRITE_COSTS=1` puts new ones on record: the
 //!   commit says why. They are a debug build's, with the features that `tests/run` names.
 
@@ -17,6 +17,7 @@
     reason = "measures by the real clock, and prints what it measured"
 )]
 
+mod allocated;
 mod count;
 #[path = "../../tests/it/harness.rs"]
 #[allow(dead_code, reason = "tests use the rest")]
@@ -39,11 +40,12 @@ fn main() {
         Some("count") => count::compare(),
         Some("counted") => {
             for mut cost in costs() {
-                println!("{}", cost.name);
                 // The first of valgrind's parts in which a function makes a call also has all that it has
                 // made before: so each runs twice, and the second counts.
                 counted(&mut cost);
+                let before = allocated::bytes();
                 counted(&mut cost);
+                println!("{}\t{}", cost.name, allocated::bytes() - before);
             }
         }
         _ => {
@@ -118,8 +120,9 @@ fn costs() -> impl Iterator<Item = Cost> {
         let open =
             || server.block_on(Connection::open(server.pipeline.clone(), path, &params, &token));
         let connection = name.starts_with("http-").then(open);
+        let warm = if connection.is_some() { WARM_CONNECTION } else { WARM };
         let mut cost = Cost { name, connection, server, token, operation, path, params };
-        (0..WARM).for_each(|_| cost.ask());
+        (0..warm).for_each(|_| cost.ask());
         cost
     })
 }
@@ -181,4 +184,6 @@ fn time(cost: &mut Cost) -> Duration {
 }
 
 const WARM: usize = 10;
+/// Until they have filled hyper's first buffer, which is larger than later ones.
+const WARM_CONNECTION: usize = 150;
 const COUNTED: usize = 20;

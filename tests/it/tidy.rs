@@ -345,6 +345,7 @@ const MAY_CALL_FROM_SEALED: &[&str] = &["barrier", "raft", "record", "store"];
 
 /// Files with `unsafe` code. Each says in an expectation why.
 const MAY_BE_UNSAFE: &[&str] = &[
+    "benches/requests/allocated.rs",
     "src/allocator.rs",
     "src/allocator/global.rs",
     "src/allocator/stack.rs",
