@@ -44,7 +44,7 @@ async fn turn(target: &Target, load: &Load, options: &Options, result: &mut Meas
     let (nodes_before, loader_before) = (target.processor_ticks(), loader_ticks());
     let machine_before = State::now();
     let mut round = tokio::select! {
-        round = offer(askers, options.time, options.rate) => round,
+        round = offer(askers, options) => round,
         never = watch_memory(target, &mut result.kibibytes_max) => match never {},
     };
     round.stolen = State::now().stolen_since(&machine_before);
@@ -81,15 +81,16 @@ async fn ticks_once_quiet(target: &Target) -> u64 {
     ticks
 }
 
-/// `rate`: requests that begin each second, of all clients; without it each asks again once it has its answer.
-pub(crate) async fn offer(askers: Vec<Asker>, time: Duration, rate: Option<f64>) -> Round {
+/// Without a rate each client asks again once it has its answer.
+pub(crate) async fn offer(askers: Vec<Asker>, options: &Options) -> Round {
+    let Options { time, rate, answer_wait_max, .. } = *options;
     let pace = Pace { begin: Instant::now(), time, rate, clients: askers.len() };
     let mut tasks = Vec::new();
     for (client, asker) in askers.into_iter().enumerate() {
         tasks.push(tokio::spawn(async move {
             let mut seen = Round::default();
             let asks = ask_until_the_end(asker, client, pace, &mut seen);
-            if timeout_at(pace.begin + time + ANSWER_WAIT_MAX, asks).await.is_err() {
+            if timeout_at(pace.begin + time + answer_wait_max, asks).await.is_err() {
                 seen.failed += 1;
             }
             seen
@@ -155,6 +156,3 @@ const MEMORY_LOOK: Duration = Duration::from_millis(250);
 
 const QUIET_LOOK: Duration = Duration::from_millis(50);
 const QUIET_LOOKS_MAX: usize = 20;
-
-/// After a turn's time. Longer than Vault's `default_max_request_duration`.
-const ANSWER_WAIT_MAX: Duration = Duration::from_secs(120);

@@ -13,6 +13,8 @@ pub(crate) struct Options {
     clients: Vec<usize>,
     through: Vec<Through>,
     pub(crate) time: Duration,
+    /// After a turn's time; a request that has no answer by then has failed.
+    pub(crate) answer_wait_max: Duration,
     pub(crate) rounds: usize,
     /// Requests a second, of all clients together.
     pub(crate) rate: Option<f64>,
@@ -88,6 +90,8 @@ impl Options {
             clients: vec![1, 16, 64, 256],
             through: vec![Through::Active, Through::Standby, Through::All],
             time: Duration::from_secs(2),
+            // Longer than Vault's `default_max_request_duration`.
+            answer_wait_max: Duration::from_secs(120),
             rounds: 3,
             rate: None,
             histogram: false,

@@ -208,25 +208,34 @@ fn every_other_round_goes_backwards() {
 #[tokio::test]
 async fn open_loop_ends_with_its_last_request_and_counts_its_whole_time() {
     // The first request is due at once, and the next of any client when the time is over.
-    let (time, asked) = (Duration::from_secs(1000), Arc::default());
+    let (options, asked) = (parse("seconds=1000 rate=0.001").unwrap(), Arc::default());
     let askers = vec![client_of(200, &asked).await, client_of(200, &asked).await];
-    let offered = offer::offer(askers, time, Some(0.001));
+    let offered = offer::offer(askers, &options);
     let round = tokio::time::timeout(Duration::from_secs(100), offered).await.unwrap();
-    assert_eq!((round.latencies.len(), round.failed, round.taken), (1, 0, time));
+    assert_eq!((round.latencies.len(), round.failed, round.taken), (1, 0, options.time));
 }
 
 #[tokio::test]
 async fn refused_request_has_failed_and_has_no_latency() {
     let asked = Arc::default();
     let askers = vec![client_of(503, &asked).await];
-    let round = offer::offer(askers, Duration::from_millis(1), Some(5000.0)).await;
+    let round = offer::offer(askers, &parse("seconds=0.001 rate=5000").unwrap()).await;
     assert_eq!((round.latencies.len(), round.failed, asked.load(Ordering::Relaxed)), (0, 5, 5));
 }
 
 #[tokio::test]
 async fn client_that_has_lost_its_connection_fails_once() {
     let askers = vec![client_of(HANGS_UP, &Arc::default()).await];
-    let round = offer::offer(askers, Duration::from_millis(1), Some(5000.0)).await;
+    let round = offer::offer(askers, &parse("seconds=0.001 rate=5000").unwrap()).await;
+    assert_eq!((round.latencies.len(), round.failed), (0, 1));
+}
+
+#[tokio::test]
+async fn request_that_is_never_answered_has_failed_and_the_turn_ends() {
+    let mut options = parse("seconds=0.001 rate=5000").unwrap();
+    options.answer_wait_max = Duration::from_millis(1);
+    let offered = offer::offer(vec![client_of(IS_SILENT, &Arc::default()).await], &options);
+    let round = tokio::time::timeout(Duration::from_secs(100), offered).await.unwrap();
     assert_eq!((round.latencies.len(), round.failed), (0, 1));
 }
 
@@ -355,7 +364,7 @@ async fn nodes_accept_all_work_that_needs_little_to_be_there() {
     let targets = run::start(&options, folder.path(), None).await;
     for load in options.loads() {
         let askers = targets[0].askers(&load, 0, &options).await;
-        let round = offer::offer(askers, options.time, options.rate).await;
+        let round = offer::offer(askers, &options).await;
         assert_eq!((round.latencies.len(), round.failed), (3, 0), "{}", load.work.name);
     }
 }
@@ -415,8 +424,13 @@ async fn client_of(status: u16, asked: &Arc<AtomicUsize>) -> Asker {
     let asked = Arc::clone(asked);
     let service = hyper::service::service_fn(move |_| {
         asked.fetch_add(1, Ordering::Relaxed);
-        let answer = Response::builder().status(status).body(Empty::<Bytes>::new());
-        std::future::ready(Ok::<_, Infallible>(answer.unwrap()))
+        async move {
+            if status == IS_SILENT {
+                std::future::pending::<()>().await;
+            }
+            let answer = Response::builder().status(status).body(Empty::<Bytes>::new());
+            Ok::<_, Infallible>(answer.unwrap())
+        }
     });
     if status != HANGS_UP {
         let server = hyper::server::conn::http1::Builder::new();
@@ -428,3 +442,5 @@ async fn client_of(status: u16, asked: &Arc<AtomicUsize>) -> Asker {
 
 /// No status: the server closes the connection instead.
 const HANGS_UP: u16 = 0;
+/// Nor is this one: the server keeps the connection, and never answers.
+const IS_SILENT: u16 = 1;
