@@ -107,6 +107,11 @@ impl ReadIndex {
         if let Some(own) = self.inquiry.confirm().await {
             return Ok(own);
         }
+        // Seldom needed, and of 6 KB, which each round's task would have.
+        Box::pin(self.ask_raft()).await
+    }
+
+    async fn ask_raft(&self) -> Confirmed {
         let deadline = Instant::now() + self.patience;
         loop {
             let asked = self.raft.ensure_linearizable(ReadPolicy::ReadIndex);
