@@ -28,7 +28,7 @@ impl Pipeline {
         let begun = self.begin_once(request, known).await?;
         known.forget(request);
         let mut txn = match begun {
-            Begun::Fresh(txn) => *txn,
+            Begun::Fresh(txn) => txn,
             Begun::Before(before) => return Box::pin(self.again(request, known, before)).await,
         };
         known.devices = self.audit_devices(&mut txn)?;
@@ -161,7 +161,7 @@ impl Pipeline {
     /// What the handler wrote, with what is answered.
     async fn commit_last(
         &self,
-        txn: Txn,
+        txn: Box<Txn>,
         request: &Request,
         known: &mut Known,
         (target, acts_outside): (Option<&Target>, bool),
@@ -210,7 +210,7 @@ impl Pipeline {
     /// the next leader. `None`: the handler is to run.
     async fn commit_first(
         &self,
-        mut txn: Txn,
+        mut txn: Box<Txn>,
         request: &Request,
         known: &mut Known,
         refusal: Option<Error>,

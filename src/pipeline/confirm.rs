@@ -53,7 +53,11 @@ impl Pipeline {
     }
 
     /// Of a transaction that has written nothing.
-    pub(super) async fn confirm(&self, txn: Txn, so_far: Confirmation) -> Result<Commit, Error> {
+    pub(super) async fn confirm(
+        &self,
+        txn: Box<Txn>,
+        so_far: Confirmation,
+    ) -> Result<Commit, Error> {
         if so_far != Confirmation::Outstanding {
             let torn = Commit::Conflict(None, LockMode::Shared);
             return Ok(if txn.is_torn()? { torn } else { Commit::Stands });

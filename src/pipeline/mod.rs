@@ -168,7 +168,7 @@ impl Pipeline {
         asked: Asked,
         sent: Option<Sent>,
     ) -> Result<Reply, Error> {
-        let nothing = std::future::ready(Ok(Reply::default()));
+        let nothing = async { Ok(Reply::default()) };
         self.answer_after(request, asked, sent, nothing).await
     }
 
@@ -427,18 +427,19 @@ impl Pipeline {
         }
     }
 
-    async fn begin(&self) -> Result<Txn, Error> {
+    /// Boxed, as wherever the pipeline passes one on: an `async fn` has room for each argument twice.
+    async fn begin(&self) -> Result<Box<Txn>, Error> {
         if self.barrier.is_sealed() {
             return Err(Error::Sealed);
         }
         let point = self.log.begin().await.map_err(log_error)?;
-        self.barrier.begin(point, self.clock.now())
+        self.barrier.begin(point, self.clock.now()).map(Box::new)
     }
 
     /// `kept`: for whoever repeats the request.
     async fn commit(
         &self,
-        txn: Txn,
+        txn: Box<Txn>,
         request: &Request,
         known: &Known,
         (step, outcome): (Step, Option<&Result<Reply, Error>>),

@@ -158,13 +158,13 @@ impl Pipeline {
     }
 
     /// A transaction more of the same request, which has committed something already.
-    pub(super) async fn begin_again(&self, known: &Known) -> Result<Txn, Error> {
+    pub(super) async fn begin_again(&self, known: &Known) -> Result<Box<Txn>, Error> {
         let point = self.log.begin().await.map_err(log_error).map_err(Error::once_begun)?;
         if known.term.is_some_and(|term| term != point.leadership.term) {
             return Err(Error::LeadershipLost);
         }
         let begun = self.barrier.begin(point, self.clock.now());
-        let mut txn = begun.map_err(Error::once_begun)?;
+        let mut txn = Box::new(begun.map_err(Error::once_begun)?);
         txn.enter(&known.place());
         Ok(txn)
     }

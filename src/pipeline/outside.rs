@@ -196,7 +196,7 @@ impl Pipeline {
     /// meanwhile, or took the last record out of one, is no reason to undo it; nor is a token that was renewed or used.
     pub(super) async fn commit_act(
         &self,
-        mut txn: Txn,
+        mut txn: Box<Txn>,
         request: &Request,
         known: &Known,
         outcome: &Result<Reply, Error>,

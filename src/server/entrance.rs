@@ -10,7 +10,7 @@ use super::consensus::Role;
 use super::receipts::needs_receipt;
 use super::sent_on::{PROXY_NOTICES, SentOn};
 use super::service::{Service, is_at};
-use super::uploads::{SNAPSHOT, SNAPSHOT_FORCE, SNAPSHOT_LOAD, restores, with_body};
+use super::uploads::{SNAPSHOT, SNAPSHOT_FORCE, SNAPSHOT_LOAD, add_body, restores};
 use crate::cluster::{
     Admission, Admits, Application, BodyChunks, ForwardHandler, Forwarded, JoinRefusal, Outcome,
     Renewed, Shown,
@@ -86,19 +86,18 @@ impl Handler for Entrance {
         }
     }
 
-    fn handle(&self, request: Request, upload: Option<Upload>) -> BoxFuture<'static, Answer> {
+    fn handle(&self, mut request: Request, upload: Option<Upload>) -> BoxFuture<'static, Answer> {
         let Some(service) = self.service.get().cloned() else { return self.turn_away(&request) };
         Box::pin(async move {
-            match upload {
-                Some(upload) if restores(&request) => {
-                    Box::pin(service.restore(request, upload)).await
+            if let Some(upload) = upload {
+                if restores(&request) {
+                    return Box::pin(service.restore(request, upload)).await;
                 }
-                None => service.answer(request).await,
-                Some(upload) => match with_body(request, upload).await {
-                    Ok(request) => service.answer(request).await,
-                    Err(error) => Err(error).into(),
-                },
+                if let Err(error) = add_body(&mut request, upload).await {
+                    return Err(error).into();
+                }
             }
+            service.answer(&mut request).await
         })
     }
 

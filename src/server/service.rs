@@ -75,13 +75,13 @@ impl Service {
     }
 
     /// Here, or on the active node; while there is none, the request waits.
-    pub async fn answer(&self, mut request: Request) -> Answer {
-        let _at_work = self.control.process.enter(&request, self.control.now());
+    pub async fn answer(&self, request: &mut Request) -> Answer {
+        let _at_work = self.control.process.enter(request, self.control.now());
         let reads = |path| is_at(&request.path, path) && request.operation == Operation::Read;
         let (watches, saves) = (reads(MONITOR), reads(SNAPSHOT));
         let watches = watches.then(|| request.params.clone());
         let mut span = Span::begin("request", Step::Whole, &request.id);
-        let mut answer = self.route(&mut request).await;
+        let mut answer = self.route(request).await;
         if let Err(error) = &answer.outcome {
             span.fail(error.case());
         }

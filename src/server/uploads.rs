@@ -20,7 +20,7 @@ use crate::http::{Answer, Upload};
 use crate::request::{BINARY_BODY, Error, Operation, Reply, Request};
 
 /// A body that is no parameters becomes one, so that it goes wherever the request does.
-pub(super) async fn with_body(mut request: Request, mut upload: Upload) -> Result<Request, Error> {
+pub(super) async fn add_body(request: &mut Request, mut upload: Upload) -> Result<(), Error> {
     let mut body = Vec::new();
     while let Some(chunk) = upload.chunk().await.map_err(Error::internal)? {
         if body.len() + chunk.len() > BINARY_BYTES_MAX {
@@ -31,7 +31,7 @@ pub(super) async fn with_body(mut request: Request, mut upload: Upload) -> Resul
         body.extend_from_slice(&chunk);
     }
     request.params.insert(BINARY_BODY.into(), BASE64.encode(body).into());
-    Ok(request)
+    Ok(())
 }
 
 /// A body that is still there when whoever read it has given up.

@@ -12,13 +12,13 @@ use strongroom::secret::Secret;
 use super::{Node, founded, three};
 
 pub(super) async fn ask(node: &Node, token: &str) -> Result<Vec<u8>, Error> {
-    let request = Request {
+    let mut request = Request {
         operation: Operation::Read,
         path: "sys/storage/raft/snapshot".to_owned(),
         token: Some(Arc::new(Secret::new(token.to_owned()))),
         ..Request::default()
     };
-    let answer = Box::pin(node.running.node.service.answer(request)).await;
+    let answer = Box::pin(node.running.node.service.answer(&mut request)).await;
     answer.outcome?;
     let download = answer.download.unwrap();
     assert_eq!(download.content_type, "application/gzip");
@@ -85,14 +85,14 @@ async fn whoever_may_not_save_gets_nothing_and_a_wrong_share_opens_nothing() {
     assert!(matches!(ask(&a, "").await, Err(Error::Denied)));
     let policy = json!({ "policy": "path \"sys/storage/raft/*\" { capabilities = [\"read\"] }" });
     a.write("sys/policies/acl/reader", &root, policy).await.unwrap();
-    let request = Request {
+    let mut request = Request {
         operation: Operation::Update,
         path: "auth/token/create".to_owned(),
         params: json!({ "policies": ["reader"] }).as_object().unwrap().clone(),
         token: Some(Arc::new(Secret::new(root.clone()))),
         ..Request::default()
     };
-    let made = a.running.node.service.answer(request).await.outcome.unwrap();
+    let made = a.running.node.service.answer(&mut request).await.outcome.unwrap();
     let token = made.auth.unwrap().client_token;
     assert!(matches!(ask(&a, &token).await, Err(Error::Denied)), "it takes sudo");
     let archive = ask(&a, &root).await.unwrap();

@@ -92,10 +92,11 @@ async fn what_a_proxy_brings_back_to_a_node_just_sealed_waits_until_the_proxy_mu
     let service = &node.running.node.service;
     node.write("sys/seal", &root, json!({})).await.unwrap();
     for known_as in [None, None, Some(id)] {
-        let refused = Box::pin(service.answer(asked(known_as))).await.outcome;
+        let refused = Box::pin(service.answer(&mut asked(known_as))).await.outcome;
         assert!(matches!(refused, Err(Error::Sealed)), "{refused:?}");
     }
-    let (answer, _) = tokio::join!(Box::pin(service.answer(asked(Some(id)))), async {
+    let mut again = asked(Some(id));
+    let (answer, _) = tokio::join!(Box::pin(service.answer(&mut again)), async {
         node.unseal(&share).await.unwrap();
     });
     answer.outcome.unwrap();

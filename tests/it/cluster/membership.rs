@@ -107,14 +107,14 @@ async fn active_node_that_has_lost_its_quorum_answers_as_a_standby() {
     // What no quorum takes any more, and nobody can tell yet, must not keep later ones from being told.
     let doomed = ["x", "y", "z"].map(|name| {
         let service = a.running.node.service.clone();
-        let request = Request {
+        let mut request = Request {
             operation: Operation::Update,
             path: format!("cubbyhole/{name}"),
             params: json!({ "a": 1 }).as_object().unwrap().clone(),
             token: Some(Arc::new(Secret::new(root.clone()))),
             ..Request::default()
         };
-        Handle::current().spawn(async move { Box::pin(service.answer(request)).await.outcome })
+        Handle::current().spawn(async move { Box::pin(service.answer(&mut request)).await.outcome })
     });
     until("one is none", async || a.read("sys/health").await.0 == Some(429)).await;
     let (_, health) = a.read("sys/health").await;
@@ -128,7 +128,9 @@ async fn active_node_that_has_lost_its_quorum_answers_as_a_standby() {
     let service = Arc::new(Service::new(control, pipeline, &SystemRng, 1));
     let ask = || {
         let (service, path) = (service.clone(), "sys/mounts".to_owned());
-        async move { Box::pin(service.answer(Request { path, ..Request::default() })).await.outcome }
+        async move {
+            Box::pin(service.answer(&mut Request { path, ..Request::default() })).await.outcome
+        }
     };
     let held = Handle::current().spawn(ask());
     until("one is held", async || service.held_now() == 1).await;

@@ -72,7 +72,7 @@ impl Node {
         token: &str,
         body: Value,
     ) -> Result<(Option<u16>, Value), Error> {
-        let request = Request {
+        let mut request = Request {
             operation,
             path: path.to_owned(),
             params: body.as_object().unwrap().clone(),
@@ -80,7 +80,7 @@ impl Node {
             ..Request::default()
         };
         // On the heap: test threads have little stack.
-        let reply = Box::pin(self.running.node.service.answer(request)).await.outcome?;
+        let reply = Box::pin(self.running.node.service.answer(&mut request)).await.outcome?;
         let reply = with_data_read(reply).unwrap();
         let body = match reply.body {
             Body::Data(data) => Value::Object(data),

@@ -23,14 +23,14 @@ async fn send(
     headers: &[(&str, &str)],
 ) -> Answer {
     let headers = headers.iter().map(|(name, value)| ((*name).into(), vec![(*value).into()]));
-    let request = Request {
+    let mut request = Request {
         operation,
         path: path.to_owned(),
         token: Some(Arc::new(Secret::new(token.to_owned()))),
         headers: headers.collect::<BTreeMap<_, _>>(),
         ..Request::default()
     };
-    let mut answer = Box::pin(node.running.node.service.answer(request)).await;
+    let mut answer = Box::pin(node.running.node.service.answer(&mut request)).await;
     answer.outcome = answer.outcome.map(|reply| with_data_read(reply).unwrap());
     answer
 }
@@ -163,7 +163,7 @@ fn post(path: &str, token: &str, body: &Value) -> Request {
 /// What the node answers itself; `None` where it names the active one.
 async fn computed(node: &Node, mut request: Request) -> Option<Result<Value, Error>> {
     request.headers.insert(NO_FORWARDING.0.into(), vec![NO_FORWARDING.1.into()]);
-    let answer = Box::pin(node.running.node.service.answer(request)).await;
+    let answer = Box::pin(node.running.node.service.answer(&mut request)).await;
     answer.redirect.is_none().then(|| match answer.outcome?.body {
         Body::Data(data) => Ok(Value::Object(data)),
         Body::Keys(keys) => Ok(Value::Object(keys.to_data())),
@@ -251,7 +251,7 @@ async fn standby_without_a_leader_answers_nothing_and_a_sealed_one_neither() {
 }
 
 async fn made(node: &Node, root: &str, body: Value) -> String {
-    let request = post("auth/token/create", root, &body);
-    let reply = Box::pin(node.running.node.service.answer(request)).await.outcome.unwrap();
+    let mut request = post("auth/token/create", root, &body);
+    let reply = Box::pin(node.running.node.service.answer(&mut request)).await.outcome.unwrap();
     reply.auth.unwrap().client_token
 }

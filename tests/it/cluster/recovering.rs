@@ -50,14 +50,14 @@ async fn recover(
     if let Some(source) = source {
         headers.insert("x-vault-recover-source-path".to_owned(), vec![source.to_owned()]);
     }
-    let request = Request {
+    let mut request = Request {
         operation: Operation::Recover,
         path: path.to_owned(),
         token: Some(Arc::new(Secret::new(token.to_owned()))),
         headers,
         ..Request::default()
     };
-    Box::pin(node.running.node.service.answer(request)).await.outcome.map(drop)
+    Box::pin(node.running.node.service.answer(&mut request)).await.outcome.map(drop)
 }
 
 async fn ask(node: &Node, token: &str, path: &str, id: Option<&str>) -> Result<Value, Error> {
@@ -169,14 +169,14 @@ async fn it_takes_the_capability_on_both_paths_and_a_seal_ends_it() {
     let policy = "path \"one/mine\" { capabilities = [\"recover\"] }\n\
                   path \"one/theirs\" { capabilities = [\"create\", \"update\", \"list\"] }";
     node.write("sys/policies/acl/p", &root, json!({ "policy": policy })).await.unwrap();
-    let request = Request {
+    let mut request = Request {
         operation: Operation::Update,
         path: "auth/token/create".to_owned(),
         params: json!({ "policies": ["p"] }).as_object().unwrap().clone(),
         token: Some(Arc::new(Secret::new(root.clone()))),
         ..Request::default()
     };
-    let made = Box::pin(node.running.node.service.answer(request)).await.outcome.unwrap();
+    let made = Box::pin(node.running.node.service.answer(&mut request)).await.outcome.unwrap();
     let token = made.auth.unwrap().client_token;
     recover(&node, &token, &id, "one/mine", None).await.unwrap();
     for (path, source) in [("one/theirs", None), ("one/mine", Some("one/theirs"))] {

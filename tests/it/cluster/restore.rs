@@ -288,14 +288,14 @@ async fn one_at_a_time_and_only_with_sudo() {
     }
     let policy = "path \"sys/storage/raft/*\" { capabilities = [\"create\", \"update\"] }";
     a.write("sys/policies/acl/p", &root, json!({ "policy": policy })).await.unwrap();
-    let made = Request {
+    let mut made = Request {
         operation: Operation::Update,
         path: "auth/token/create".to_owned(),
         params: json!({ "policies": ["p"] }).as_object().unwrap().clone(),
         token: Some(Arc::new(Secret::new(root.clone()))),
         ..Request::default()
     };
-    let made = Box::pin(a.running.node.service.answer(made)).await.outcome.unwrap();
+    let made = Box::pin(a.running.node.service.answer(&mut made)).await.outcome.unwrap();
     let token = made.auth.unwrap().client_token;
     assert!(matches!(restore(&a, &token, &archive).await, Err(Error::Denied)));
     let (sender, receiver) = tokio::sync::mpsc::channel::<io::Result<Bytes>>(1);
