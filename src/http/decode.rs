@@ -29,7 +29,8 @@ pub(super) struct Origin {
 /// What a request's head asks for; its body is read afterwards.
 #[derive(Debug)]
 pub(super) struct Head {
-    request: Request,
+    /// Boxed: each `async fn` that it is passed to has room for it twice.
+    request: Box<Request>,
     body: BodyKind,
 }
 
@@ -85,7 +86,7 @@ impl Head {
             headers,
             ..Request::default()
         };
-        Ok(Self { request, body })
+        Ok(Self { request: Box::new(request), body })
     }
 
     pub(super) fn body(&self) -> BodyKind {
@@ -97,8 +98,9 @@ impl Head {
     }
 
     /// Without looking at the body.
-    pub(super) fn into_request(self, id: String) -> Request {
-        Request { id, ..self.request }
+    pub(super) fn into_request(mut self, id: String) -> Box<Request> {
+        self.request.id = id;
+        self.request
     }
 
     /// Adds the body's parameters. Before they are built, `reserve` is told the memory that they will
@@ -109,10 +111,10 @@ impl Head {
         body: &[u8],
         limits: JsonLimits,
         reserve: impl FnOnce(usize) -> Result<(), Refusal>,
-    ) -> Result<Request, Refusal> {
-        let mut request = Request { id, ..self.request };
+    ) -> Result<Box<Request>, Refusal> {
+        let (kind, mut request) = (self.body, self.into_request(id));
         let body = body.trim_ascii();
-        match self.body {
+        match kind {
             BodyKind::Ignored | BodyKind::Binary => {}
             _ if body.is_empty() => {}
             BodyKind::Form if is_form(body) => {

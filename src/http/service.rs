@@ -30,6 +30,7 @@ use super::request_id;
 use super::status::Refusal;
 use super::timeouts::{InFlight, Unsent};
 use super::{Answer, BodyRule, Download, Handler, ListenerSettings, MetricsAccess, Tls};
+use crate::record::RequestId;
 use crate::request::{self, Error, Operation};
 use crate::rng::Uuids;
 use crate::stage::Stages;
@@ -81,49 +82,58 @@ impl Body for AnswerBody {
 
 impl Service {
     /// Answers one request. `in_flight` lives as long as the answer's body.
-    pub(super) async fn serve(
+    ///
+    /// The head is done with before this returns. hyper then reads on, to see whether the client has left:
+    /// while any header is still held, into a new buffer of 8 KiB.
+    pub(super) fn serve(
         self: Arc<Self>,
         request: Request<Incoming>,
         origin: Origin,
         in_flight: InFlight,
-    ) -> Result<Response<AnswerBody>, Infallible> {
+    ) -> impl Future<Output = Result<Response<AnswerBody>, Infallible>> {
         let form = Form {
             is_head: request.method() == Method::HEAD,
             is_http2: request.version() == Version::HTTP_2,
         };
         let (parts, body) = request.into_parts();
         let begun = Instant::now();
-        let _entered = (!self.handler.only_forwards()).then(|| self.stages.enter());
-        self.stages.next().await;
-        let echoed = parts.headers.get(&NAMESPACE).cloned();
-        let verdict = self.settings.cors.judge(&parts);
-        let (answered, cross) = match verdict {
-            Verdict::Own => (self.answer(parts, body, origin).await, None),
-            Verdict::Allowed(headers) => (self.answer(parts, body, origin).await, Some(headers)),
-            Verdict::Preflight(headers) => (Ok((encode::nothing(), None)), Some(headers)),
+        // A clone would hold that buffer.
+        let echoed = parts.headers.get(&NAMESPACE);
+        let echoed = echoed.and_then(|sent| HeaderValue::from_bytes(sent.as_bytes()).ok());
+        let (admission, cross) = match self.settings.cors.judge(&parts) {
+            Verdict::Own => (self.admit(&parts, &body, origin), None),
+            Verdict::Allowed(headers) => (self.admit(&parts, &body, origin), Some(headers)),
+            Verdict::Preflight(headers) => {
+                (Ok(Admission::Answered(encode::nothing())), Some(headers))
+            }
             Verdict::Refused(refusal) => (Err(refusal), None),
         };
-        let (mut encoded, download) =
-            answered.unwrap_or_else(|refusal| (encode::refusal(&refusal), None));
-        encoded.headers.extend(cross.unwrap_or_default());
-        if let Some(namespace) = echoed {
-            encoded.headers.insert(NAMESPACE, namespace);
+        async move {
+            let _entered = (!self.handler.only_forwards()).then(|| self.stages.enter());
+            self.stages.next().await;
+            let answered = match admission {
+                Ok(Admission::Handled(admitted)) => self.answer(admitted, body).await,
+                Ok(Admission::Answered(encoded)) => Ok((encoded, None)),
+                Err(refusal) => Err(refusal),
+            };
+            let (mut encoded, download) =
+                answered.unwrap_or_else(|refusal| (encode::refusal(&refusal), None));
+            encoded.headers.extend(cross.unwrap_or_default());
+            if let Some(namespace) = echoed {
+                encoded.headers.insert(NAMESPACE, namespace);
+            }
+            count(encoded.status, begun.elapsed());
+            if encoded.headers.contains_key(header::CONNECTION) {
+                in_flight.cut_off();
+            }
+            let response = self.response(encoded, download, form, in_flight);
+            self.stages.next().await;
+            Ok(response)
         }
-        count(encoded.status, begun.elapsed());
-        if encoded.headers.contains_key(header::CONNECTION) {
-            in_flight.cut_off();
-        }
-        let response = self.response(encoded, download, form, in_flight);
-        self.stages.next().await;
-        Ok(response)
     }
 
-    async fn answer(
-        self: &Arc<Self>,
-        parts: Parts,
-        body: Incoming,
-        origin: Origin,
-    ) -> Result<(Encoded, Option<Download>), Refusal> {
+    /// Of the body it looks at the announced length alone.
+    fn admit(&self, parts: &Parts, body: &Incoming, origin: Origin) -> Result<Admission, Refusal> {
         let printable =
             if self.settings.printable_check { Printable::Only } else { Printable::Any };
         let path = match path::route(parts.uri.path(), printable) {
@@ -132,10 +142,10 @@ impl Service {
                 if let Some(query) = parts.uri.query() {
                     location = format!("{location}?{query}");
                 }
-                return Ok((encode::redirect(&location), None));
+                return Ok(Admission::Answered(encode::redirect(&location)));
             }
             Route::Refused(text) => return Err(Refusal::text(400, text)),
-            Route::Robots => return Ok((encode::text(ROBOTS), None)),
+            Route::Robots => return Ok(Admission::Answered(encode::text(ROBOTS))),
             Route::Unknown => return Err(Refusal::new(404, [])),
         };
         // By who connects, not by whom the request is forwarded for.
@@ -153,7 +163,15 @@ impl Service {
         {
             return Err(body::too_large());
         }
-        let head = Head::decode(&parts, path, origin, rule)?;
+        let head = Head::decode(parts, path, origin, rule)?;
+        Ok(Admission::Handled(Admitted { head, rule, known_as }))
+    }
+
+    async fn answer(
+        self: &Arc<Self>,
+        Admitted { head, rule, known_as }: Admitted,
+        body: Incoming,
+    ) -> Result<(Encoded, Option<Download>), Refusal> {
         let (mut request, upload, share) = self.read(head, rule, body).await?;
         let at_work = if rule == BodyRule::Streamed { &self.uploads } else { &self.requests };
         let Ok(permit) = Arc::clone(at_work).try_acquire_owned() else {
@@ -206,7 +224,7 @@ impl Service {
         head: Head,
         rule: BodyRule,
         body: Incoming,
-    ) -> Result<(request::Request, Option<Upload>, Share), Refusal> {
+    ) -> Result<(Box<request::Request>, Option<Upload>, Share), Refusal> {
         let id = self.request_ids.draw();
         if head.body() == BodyKind::Ignored {
             return Ok((head.into_request(id), None, None));
@@ -232,7 +250,7 @@ impl Service {
     /// Runs the handler in a task of its own, and waits for it as long as the deadline allows.
     async fn run(
         self: &Arc<Self>,
-        request: request::Request,
+        request: Box<request::Request>,
         upload: Option<Upload>,
         rule: BodyRule,
         (permit, share): (OwnedSemaphorePermit, Share),
@@ -250,9 +268,9 @@ impl Service {
         let task = tokio::spawn(async move {
             service.stages.next().await;
             let answer = if is_open {
-                service.handler.metrics(request).await
+                service.handler.metrics(*request).await
             } else {
-                service.handler.handle(request, upload).await
+                service.handler.handle(*request, upload).await
             };
             drop((share, service));
             (answer, Some(permit))
@@ -353,6 +371,20 @@ impl Service {
         }
         response
     }
+}
+
+/// What becomes of a request by its head.
+enum Admission {
+    /// By the listener itself.
+    Answered(Encoded),
+    Handled(Admitted),
+}
+
+/// A request for the handler, before its body was read.
+struct Admitted {
+    head: Head,
+    rule: BodyRule,
+    known_as: Option<RequestId>,
 }
 
 /// With the request's place among those at work, unless its handler has that still.

@@ -36,7 +36,7 @@ fn by_rule(
     let parts = parts(method, target, headers);
     let path = parts.uri.path().trim_start_matches("/v1/").to_owned();
     let head = Head::decode(&parts, path, Origin::default(), rule)?;
-    head.with_body("id".to_owned(), body.as_bytes(), JsonLimits::default(), |_| Ok(()))
+    Ok(*head.with_body("id".to_owned(), body.as_bytes(), JsonLimits::default(), |_| Ok(()))?)
 }
 
 #[test]
