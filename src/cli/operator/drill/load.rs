@@ -1,9 +1,9 @@
 //! Clients that write and read, and what they saw.
 
-use std::cell::RefCell;
+use std::cell::{Cell, RefCell};
 use std::time::Duration;
 
-use futures_util::future::join_all;
+use futures_util::future::{join, join_all};
 use serde_json::{Value, json};
 use tokio::time::{Instant, sleep};
 
@@ -47,9 +47,19 @@ impl<'n> Load<'n> {
         Ok(())
     }
 
-    /// Until dropped.
-    pub(super) async fn run(&self) {
-        join_all(self.clients().map(|(node, path)| self.work(node, path))).await;
+    /// The clients work until `plan` has ended; then what they wrote is deleted.
+    pub(super) async fn during<T>(&self, plan: impl Future<Output = T>) -> T {
+        let is_over = Cell::new(false);
+        let plan = async {
+            let done = plan.await;
+            is_over.set(true);
+            done
+        };
+        // Each has its last answer first: a write whose client hangs up still takes effect, perhaps after the deletion.
+        let clients = join_all(self.clients().map(|(node, path)| self.work(node, path, &is_over)));
+        let (done, _) = join(plan, clients).await;
+        self.clean_up().await;
+        done
     }
 
     /// What was seen since this was asked last.
@@ -57,7 +67,7 @@ impl<'n> Load<'n> {
         self.seen.take()
     }
 
-    pub(super) async fn clean_up(&self) {
+    async fn clean_up(&self) {
         for (node, path) in self.clients() {
             // It goes with the token at the latest.
             drop(node.client.send(&Request::delete(path)).await);
@@ -69,9 +79,9 @@ impl<'n> Load<'n> {
     }
 
     /// Each writes a number that goes up, and reads back what was acknowledged.
-    async fn work(&self, node: &Node, path: &str) {
+    async fn work(&self, node: &Node, path: &str, is_over: &Cell<bool>) {
         let mut number = 0_u64;
-        loop {
+        while !is_over.get() {
             number += 1;
             let begun = Instant::now();
             let wrote = node.client.send(&written(path, number)).await;
@@ -127,3 +137,6 @@ fn number_in(found: Option<&client::Envelope>) -> Option<u64> {
 const PAUSE: Duration = Duration::from_millis(20);
 
 const EXAMPLES_MAX: usize = 10;
+
+#[cfg(test)]
+mod tests;

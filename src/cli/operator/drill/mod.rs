@@ -54,13 +54,11 @@ pub(in crate::cli) async fn run(session: &mut Session<'_, '_>, args: &Args) -> R
     let file = Archive::new();
     let load = Load::new(&nodes, args.clients);
     load.check().await?;
-    let plan = plan(session, &nodes, args.hand_overs, &load, &file);
-    let steps = tokio::select! {
-        steps = plan => steps,
-        () = load.run() => Err(Failure::local("the clients have ended")),
-    };
-    load.clean_up().await;
-    let mut steps = steps?;
+    let mut steps = load.during(plan(session, &nodes, args.hand_overs, &load, &file)).await?;
+    if let Some(last) = steps.last_mut() {
+        // Of requests that were under way at its end.
+        last.seen.add(&load.take());
+    }
     let restored = restored::restore(&file.0).await?;
     steps.push(Step { name: "restore".into(), result: restored, seen: Seen::default() });
     report(session, &steps)
