@@ -168,6 +168,7 @@ impl Pipeline {
         asked: Asked,
         sent: Option<Sent>,
     ) -> Result<Reply, Error> {
+        // Not `ready`, which holds a whole reply: the future that it is passed to would have room for that twice.
         let nothing = async { Ok(Reply::default()) };
         self.answer_after(request, asked, sent, nothing).await
     }
