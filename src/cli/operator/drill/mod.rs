@@ -54,14 +54,22 @@ pub(in crate::cli) async fn run(session: &mut Session<'_, '_>, args: &Args) -> R
     let file = Archive::new();
     let load = Load::new(&nodes, args.clients);
     load.check().await?;
-    let mut steps = load.during(plan(session, &nodes, args.hand_overs, &load, &file)).await?;
-    if let Some(last) = steps.last_mut() {
-        // Of requests that were under way at its end.
-        last.seen.add(&load.take());
-    }
+    let mut steps = under_load(&load, plan(session, &nodes, args.hand_overs, &load, &file)).await?;
     let restored = restored::restore(&file.0).await?;
     steps.push(Step { name: "restore".into(), result: restored, seen: Seen::default() });
     report(session, &steps)
+}
+
+/// The steps of `plan`; the last also has the requests that were under way at its end.
+async fn under_load(
+    load: &Load<'_>,
+    plan: impl Future<Output = Result<Vec<Step>, Failure>>,
+) -> Result<Vec<Step>, Failure> {
+    let mut steps = load.during(plan).await?;
+    if let Some(last) = steps.last_mut() {
+        last.seen.add(&load.take());
+    }
+    Ok(steps)
 }
 
 async fn plan(

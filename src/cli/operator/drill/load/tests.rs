@@ -9,11 +9,13 @@ use hyper_util::rt::TokioIo;
 use tokio::net::TcpListener;
 use tokio::sync::Notify;
 
+use super::super::{Step, under_load};
 use super::*;
 use crate::client::{Address, Client, Config};
 
 #[tokio::test]
-async fn a_write_that_is_under_way_at_the_end_is_answered_before_its_secret_is_deleted() {
+async fn a_write_that_is_under_way_at_the_end_counts_and_is_answered_before_its_secret_is_deleted()
+{
     let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
     let address = format!("http://{}", listener.local_addr().unwrap());
     let client = Client::new(Config::new(Address::parse(&address).unwrap())).unwrap();
@@ -39,13 +41,15 @@ async fn a_write_that_is_under_way_at_the_end_is_answered_before_its_secret_is_d
     let plan = async {
         has_come.notified().await;
         has_ended.notify_one();
+        let step = || Step { name: String::new(), result: String::new(), seen: Seen::default() };
+        Ok(vec![step(), step()])
     };
     let load = Load::new(&nodes, 1);
-    tokio::select! {
-        () = load.during(plan) => {}
-        () = serve => {}
-    }
+    let steps = tokio::select! {
+        steps = under_load(&load, plan) => steps.unwrap(),
+        () = serve => panic!("it serves for ever"),
+    };
     assert_eq!(*answered.borrow(), ["PUT", "GET", "DELETE"]);
-    let seen = load.take();
-    assert_eq!((seen.requests, seen.errors), (2, 0));
+    let seen: Vec<_> = steps.iter().map(|step| (step.seen.requests, step.seen.errors)).collect();
+    assert_eq!(seen, [(0, 0), (2, 0)]);
 }
