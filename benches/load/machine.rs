@@ -2,6 +2,8 @@
 
 use std::fs;
 
+use crate::options::Options;
+
 /// Of all processors since the system's start, in hundredths of a second.
 pub(crate) struct State {
     all: u64,
@@ -11,8 +13,8 @@ pub(crate) struct State {
 }
 
 impl State {
-    pub(crate) fn now() -> Self {
-        Self::of(&fs::read_to_string("/proc/stat").unwrap_or_default())
+    pub(crate) fn now(options: &Options) -> Self {
+        Self::of(&fs::read_to_string(&options.stat).unwrap_or_default())
     }
 
     /// See proc_stat(5).
@@ -29,8 +31,8 @@ impl State {
         100.0 * stolen as f64 / self.all.saturating_sub(before.all).max(1) as f64
     }
 
-    pub(crate) fn until_now(&self) -> String {
-        let stolen = Self::now().stolen_since(self);
+    pub(crate) fn until_now(&self, options: &Options) -> String {
+        let stolen = Self::now(options).stolen_since(self);
         let processors = fs::read_to_string("/proc/cpuinfo").unwrap_or_default();
         let name = processors.lines().find_map(|line| line.strip_prefix("model name\t: "));
         let kernel = fs::read_to_string("/proc/sys/kernel/osrelease").unwrap_or_default();

@@ -86,12 +86,8 @@ async fn main() -> ExitCode {
     let [mut interrupt, mut terminate] =
         [SignalKind::interrupt(), SignalKind::terminate()].map(|kind| signal(kind).unwrap());
     tokio::select! {
-        report = run::run(&options) => match report.failed {
-            0 => return ExitCode::SUCCESS,
-            failed => eprintln!("{failed} requests to our nodes failed"),
-        },
-        _ = interrupt.recv() => {}
-        _ = terminate.recv() => {}
+        report = run::run(&options) => report.conclude(),
+        _ = interrupt.recv() => ExitCode::FAILURE,
+        _ = terminate.recv() => ExitCode::FAILURE,
     }
-    ExitCode::FAILURE
 }

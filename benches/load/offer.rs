@@ -42,12 +42,12 @@ async fn turn(target: &Target, load: &Load, options: &Options, result: &mut Meas
     }
     let loader_ticks = || processor_ticks(std::process::id());
     let (nodes_before, loader_before) = (target.processor_ticks(), loader_ticks());
-    let machine_before = State::now();
+    let machine_before = State::now(options);
     let mut round = tokio::select! {
         round = offer(askers, options) => round,
         never = watch_memory(target, &mut result.kibibytes_max) => match never {},
     };
-    round.stolen = State::now().stolen_since(&machine_before);
+    round.stolen = State::now(options).stolen_since(&machine_before);
     round.loader_ticks = loader_ticks() - loader_before;
     // Those of a node that has ended are gone.
     round.ticks = ticks_once_quiet(target).await.saturating_sub(nodes_before);

@@ -15,6 +15,8 @@ pub(crate) struct Options {
     pub(crate) time: Duration,
     /// After a turn's time; a request that has no answer by then has failed.
     pub(crate) answer_wait_max: Duration,
+    /// Where the processors' times are read, as in proc_stat(5).
+    pub(crate) stat: PathBuf,
     pub(crate) rounds: usize,
     /// Requests a second, of all clients together.
     pub(crate) rate: Option<f64>,
@@ -92,6 +94,7 @@ impl Options {
             time: Duration::from_secs(2),
             // Longer than Vault's `default_max_request_duration`.
             answer_wait_max: Duration::from_secs(120),
+            stat: "/proc/stat".into(),
             rounds: 3,
             rate: None,
             histogram: false,

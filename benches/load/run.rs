@@ -17,7 +17,7 @@ pub(crate) async fn run(options: &Options) -> Report {
     let mut targets = start(options, folder.path(), database.as_ref()).await;
     targets.iter().for_each(Target::print_memory);
     println!();
-    let before = machine::State::now();
+    let before = machine::State::now(options);
     let mut report = Report::default();
     if let Some(growth) = &options.growth {
         growth::measure(&mut targets, growth, options, &mut report).await;
@@ -30,7 +30,7 @@ pub(crate) async fn run(options: &Options) -> Report {
         }
         report.end_table(options);
     }
-    println!("{}\n{}", report.verdicts, before.until_now());
+    println!("{}\n{}", report.verdicts, before.until_now(options));
     targets.iter().for_each(Target::print_memory);
     if options.growth.is_some() {
         growth::rest(&targets).await;

@@ -1,5 +1,7 @@
 //! Results as Markdown.
 
+use std::process::ExitCode;
+
 use crate::histograms::Histograms;
 use crate::measured::Measured;
 use crate::options::{Load, Options};
@@ -52,6 +54,15 @@ impl Report {
         if options.histogram {
             print!("{histograms}");
         }
+    }
+
+    /// Says why, where it is a failure.
+    pub(crate) fn conclude(&self) -> ExitCode {
+        if self.failed == 0 {
+            return ExitCode::SUCCESS;
+        }
+        eprintln!("{} requests to our nodes failed", self.failed);
+        ExitCode::FAILURE
     }
 }
 

@@ -2,6 +2,7 @@
 
 #![allow(
     clippy::disallowed_methods,
+    clippy::print_stderr,
     clippy::print_stdout,
     clippy::unwrap_used,
     clippy::expect_used,
@@ -32,8 +33,10 @@ mod verdicts;
 mod work;
 
 use std::convert::Infallible;
-use std::sync::Arc;
+use std::path::PathBuf;
+use std::process::ExitCode;
 use std::sync::atomic::{AtomicUsize, Ordering};
+use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 use bytes::Bytes;
@@ -172,6 +175,19 @@ fn table_counts_a_goal_whose_peer_is_not_there_and_the_rounds_that_meet_one() {
 2 of 3 goals are met; 1 were not measured.
 ";
     assert_eq!(table.to_string(), wanted);
+}
+
+#[test]
+fn run_fails_where_our_nodes_have_failed_a_request_and_not_for_a_peer_or_a_goal() {
+    let load = parse("work=kv-read").unwrap().loads().into_iter().next().unwrap();
+    let failing = |failed| of([Round { failed, ..round(100, 1, 1) }]);
+    let mut report = table::Report::default();
+    report.row(&load, &[failing(0), failing(1)]);
+    report.verdicts.add("missed", goals::of_growth(&of([round(1, 1, 1)]), &failing(0)));
+    assert_eq!(report.conclude(), ExitCode::SUCCESS);
+    report.row(&load, &[failing(1), failing(0)]);
+    report.row(&load, &[failing(0), failing(0)]);
+    assert_eq!(report.conclude(), ExitCode::FAILURE);
 }
 
 #[test]
@@ -326,6 +342,27 @@ async fn turn_notices_that_another_node_leads_at_its_end() {
     // On a busy machine leadership may move too late, come back, or move unasked.
     wait("a turn with an election", || async { tokio::join!(notices(), step_down()).0 }).await;
     wait("a turn without one", || async { !notices().await }).await;
+}
+
+#[tokio::test]
+async fn turn_notes_the_time_that_was_stolen_while_its_clients_asked() {
+    static STAT: OnceLock<PathBuf> = OnceLock::new();
+    static ROBBED: work::Work = work::Work {
+        name: "robbed",
+        need: work::Need::Secrets,
+        ask: |_, _, _| {
+            std::fs::write(STAT.get().unwrap(), "cpu  175 0 0 0 0 0 0 125").unwrap();
+            (Method::GET, "sys/health".to_owned(), Bytes::new())
+        },
+    };
+    let mut options = parse("work=kv-read seconds=0.001 rate=1 rounds=1").unwrap();
+    let folder = tempfile::tempdir().unwrap();
+    options.stat = STAT.get_or_init(|| folder.path().join("stat")).clone();
+    std::fs::write(&options.stat, "cpu  100 0 0 0 0 0 0 100").unwrap();
+    let targets = run::start(&options, folder.path(), None).await;
+    let load = options::Load { work: &ROBBED, clients: 1, through: options::Through::Active };
+    let cell = table::cell(&offer::in_turn(&targets, &load, &options).await[0]);
+    assert!(cell.contains("; 25 % stolen"), "{cell}");
 }
 
 #[tokio::test]
