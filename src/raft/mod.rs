@@ -11,6 +11,7 @@ mod departure;
 mod disk_state;
 mod follower;
 mod following;
+mod gathering;
 mod hearsay;
 mod inquiry;
 mod log_store;

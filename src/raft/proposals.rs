@@ -13,7 +13,7 @@ use tokio::sync::oneshot;
 use tokio::time::{Instant, timeout};
 
 use super::Raft;
-use super::callers::Callers;
+use super::gathering::Gathering;
 use super::peers::Statuses;
 use super::types::{Outcome, Payload, TypeConfig};
 
@@ -28,27 +28,21 @@ type Told = Result<WriteResult<TypeConfig>, Fatal<TypeConfig>>;
 pub(super) struct Proposals {
     raft: Raft,
     runtime: Handle,
-    callers: Callers,
     statuses: Arc<Statuses>,
-    gathered: Mutex<Gathered>,
-}
-
-#[derive(Default)]
-struct Gathered {
-    /// As many as `RaftLog::admit` has let in.
-    waiting: Vec<(Payload, Sender)>,
-    /// A group is under way, which others wait behind.
-    is_at_work: bool,
-    /// How many the last group had.
-    before: usize,
+    gathering: Gathering<(Payload, Sender)>,
     /// How long groups take, the last ones counting most.
-    takes: Duration,
+    takes: Mutex<Duration>,
 }
 
 impl Proposals {
     pub(super) fn new(raft: Raft, runtime: Handle, statuses: Arc<Statuses>) -> Arc<Self> {
-        let (callers, gathered) = Default::default();
-        Arc::new(Self { raft, runtime, callers, statuses, gathered })
+        Arc::new(Self {
+            raft,
+            runtime,
+            statuses,
+            gathering: Gathering::new(),
+            takes: Mutex::default(),
+        })
     }
 
     /// Waits until the entry is applied. One that comes alone goes at once; while some are under way,
@@ -58,13 +52,7 @@ impl Proposals {
     /// As raft says, or where it has stopped: for good, or on a disk that hangs while another leads.
     pub(super) async fn propose(self: &Arc<Self>, entry: Payload) -> Written {
         let (sender, answer) = oneshot::channel();
-        let begins = {
-            let mut gathered = self.lock();
-            gathered.waiting.push((entry, sender));
-            !std::mem::replace(&mut gathered.is_at_work, true)
-        };
-        if begins {
-            self.callers.note();
+        if self.gathering.add((entry, sender)) {
             let mut group = Group { proposals: Arc::clone(self), ended: false };
             self.runtime.spawn(async move { group.run().await });
         }
@@ -77,18 +65,18 @@ impl Proposals {
         written: impl Stream<Item = Told> + Unpin,
         senders: Vec<Sender>,
     ) {
-        let (begun, usual) = (Instant::now(), self.lock().takes);
+        let (begun, usual) = (Instant::now(), *self.takes());
         let mut answering = pin!(self.statuses.hearsay.cuts_short(answer(written, senders)));
         if timeout(usual * 3, &mut answering).await.is_err() {
             self.statuses.entries.hurry();
             answering.await;
         }
         // One stall does not make the next seem usual.
-        self.lock().takes = (usual * 7 + begun.elapsed().min(usual * 3 + GROUP_TIME_MAX)) / 8;
+        *self.takes() = (usual * 7 + begun.elapsed().min(usual * 3 + GROUP_TIME_MAX)) / 8;
     }
 
-    fn lock(&self) -> MutexGuard<'_, Gathered> {
-        self.gathered.lock().unwrap_or_else(PoisonError::into_inner)
+    fn takes(&self) -> MutexGuard<'_, Duration> {
+        self.takes.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 
@@ -100,19 +88,7 @@ struct Group {
 
 impl Group {
     async fn run(&mut self) {
-        loop {
-            let before = self.proposals.lock().before;
-            self.proposals.callers.let_run(before, TURNS).await;
-            let waiting = {
-                let mut gathered = self.proposals.lock();
-                if gathered.waiting.is_empty() {
-                    gathered.is_at_work = false;
-                    self.ended = true;
-                    return;
-                }
-                gathered.before = gathered.waiting.len();
-                std::mem::take(&mut gathered.waiting)
-            };
+        while let Some(waiting) = self.proposals.gathering.next_group().await {
             let (entries, senders): (Vec<_>, Vec<_>) = waiting.into_iter().unzip();
             // Without an answer whoever waits is told that raft has stopped: the senders are gone.
             let taken = self.proposals.raft.client_write_many(entries);
@@ -125,14 +101,14 @@ impl Group {
                 self.proposals.runtime.spawn(answering);
             }
         }
+        self.ended = true;
     }
 }
 
 impl Drop for Group {
-    /// Where it was broken off, another may take its place.
     fn drop(&mut self) {
         if !self.ended {
-            self.proposals.lock().is_at_work = false;
+            self.proposals.gathering.abandon();
         }
     }
 }
@@ -148,7 +124,3 @@ async fn answer(mut written: impl Stream<Item = Told> + Unpin, senders: Vec<Send
 
 /// Longer than disks and a network nearby take.
 const GROUP_TIME_MAX: Duration = Duration::from_millis(10);
-
-/// Of the requests' threads before a group goes: for the last one's answers to be sent, for their clients' next
-/// requests to be read, and for those to run. A turn without work takes microseconds.
-const TURNS: usize = 3;

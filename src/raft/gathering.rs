@@ -1,0 +1,87 @@
+//! Which proposals make the next group, and when it goes.
+
+use std::sync::{Mutex, MutexGuard, PoisonError};
+
+use tokio::sync::Notify;
+
+use super::callers::Callers;
+
+pub(super) struct Gathering<T> {
+    callers: Callers,
+    gathered: Mutex<Gathered<T>>,
+    has_enough: Notify,
+}
+
+struct Gathered<T> {
+    /// As many as `RaftLog::admit` has let in.
+    waiting: Vec<T>,
+    /// A group is under way, which others wait behind.
+    is_at_work: bool,
+    /// How many the last group had.
+    before: usize,
+}
+
+impl<T> Gathering<T> {
+    pub(super) fn new() -> Self {
+        let gathered = Gathered { waiting: Vec::new(), is_at_work: false, before: 0 };
+        Self { callers: Callers::default(), gathered: gathered.into(), has_enough: Notify::new() }
+    }
+
+    /// Called by a request. True where nobody takes groups: the caller must see to it.
+    pub(super) fn add(&self, proposal: T) -> bool {
+        self.callers.note();
+        let mut gathered = self.lock();
+        gathered.waiting.push(proposal);
+        let begins = !std::mem::replace(&mut gathered.is_at_work, true);
+        let is_enough = gathered.waiting.len() == ENOUGH;
+        drop(gathered);
+        if is_enough {
+            self.has_enough.notify_waiters();
+        }
+        begins
+    }
+
+    /// Waits for the requests that are ready, or until there are enough. `None` where there is no
+    /// proposal: the next one begins anew.
+    pub(super) async fn next_group(&self) -> Option<Vec<T>> {
+        // Before the look, so that none comes unnoticed after it.
+        let has_enough = self.has_enough.notified();
+        let (before, is_short) = {
+            let gathered = self.lock();
+            (gathered.before, gathered.waiting.len() < ENOUGH)
+        };
+        if is_short {
+            tokio::select! {
+                () = self.callers.let_run(before, TURNS) => {}
+                () = has_enough => {}
+            }
+        }
+        let mut gathered = self.lock();
+        if gathered.waiting.is_empty() {
+            gathered.is_at_work = false;
+            return None;
+        }
+        gathered.before = gathered.waiting.len();
+        Some(std::mem::take(&mut gathered.waiting))
+    }
+
+    /// Who took groups was broken off: another may take its place.
+    pub(super) fn abandon(&self) {
+        self.lock().is_at_work = false;
+    }
+
+    fn lock(&self) -> MutexGuard<'_, Gathered<T>> {
+        self.gathered.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
+
+/// Of the requests' threads before a group goes: for the last one's answers to be sent, for their clients' next
+/// requests to be read, and for those to run. A turn without work takes microseconds.
+const TURNS: usize = 3;
+
+/// A group of so many waits for no more. With all writers in one, the processors would idle while it is flushed; those
+/// left for the next run meanwhile. A smaller one is not worth its flush and messages: with 8, 16 writers lose a tenth.
+const ENOUGH: usize = 16;
+
+#[cfg(test)]
+mod tests;
