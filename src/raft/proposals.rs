@@ -53,8 +53,8 @@ impl Proposals {
     pub(super) async fn propose(self: &Arc<Self>, entry: Payload) -> Written {
         let (sender, answer) = oneshot::channel();
         if self.gathering.add((entry, sender)) {
-            let mut group = Group { proposals: Arc::clone(self), ended: false };
-            self.runtime.spawn(async move { group.run().await });
+            let mut groups = Groups { proposals: Arc::clone(self), ended: false };
+            self.runtime.spawn(async move { groups.run().await });
         }
         answer.await.unwrap_or(Err(RaftError::Fatal(Fatal::Stopped)))
     }
@@ -80,13 +80,13 @@ impl Proposals {
     }
 }
 
-/// One after the other, while there are any.
-struct Group {
+/// The one that takes groups to raft, one after the other, while there are any.
+struct Groups {
     proposals: Arc<Proposals>,
     ended: bool,
 }
 
-impl Group {
+impl Groups {
     async fn run(&mut self) {
         while let Some(waiting) = self.proposals.gathering.next_group().await {
             let (entries, senders): (Vec<_>, Vec<_>) = waiting.into_iter().unzip();
@@ -105,7 +105,7 @@ impl Group {
     }
 }
 
-impl Drop for Group {
+impl Drop for Groups {
     fn drop(&mut self) {
         if !self.ended {
             self.proposals.gathering.abandon();
