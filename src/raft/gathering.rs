@@ -52,7 +52,7 @@ impl<T> Gathering<T> {
         };
         if is_short {
             tokio::select! {
-                () = self.callers.let_run(before, TURNS) => {}
+                () = self.callers.let_run(before, before.clamp(TURNS_MIN, ENOUGH)) => {}
                 () = has_enough => {}
             }
         }
@@ -76,8 +76,9 @@ impl<T> Gathering<T> {
 }
 
 /// Of the requests' threads before a group goes: for the last one's answers to be sent, for their clients' next
-/// requests to be read, and for those to run. A turn without work takes microseconds.
-const TURNS: usize = 3;
+/// requests to be read, and for those to run. A turn without work takes microseconds. Many clients take longer to
+/// come back, through a standby most of all: after a larger group there is a turn for each that it had.
+const TURNS_MIN: usize = 3;
 
 /// A group of so many waits for no more. With all writers in one, the processors would idle while it is flushed; those
 /// left for the next run meanwhile. A smaller one is not worth its flush and messages: with 8, 16 writers lose a tenth.

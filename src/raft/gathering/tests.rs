@@ -1,10 +1,11 @@
 use std::pin::pin;
 
 use futures_util::FutureExt as _;
+use tokio::runtime::Handle;
 
 use super::*;
 
-// Nothing here awaits. So no request has its turn and no time passes: a group goes only for its size.
+// Where a test does not await, no request has its turn and no time passes: a group goes only for its size.
 
 #[tokio::test]
 async fn proposal_that_comes_alone_goes_at_once() {
@@ -50,4 +51,29 @@ fn goes_at_once(gathering: &Gathering<()>, count: usize) {
         gathering.add(());
     }
     assert_eq!(gathering.next_group().now_or_never(), Some(Some(vec![(); count])));
+}
+
+#[tokio::test]
+async fn after_a_larger_group_later_proposals_are_waited_for() {
+    for (before, joined) in [(2, 1), (ENOUGH - 1, 2)] {
+        // On a busy machine the time may be over before the turns are.
+        let mut most = 0;
+        for _ in 0..100 {
+            most = most.max(group_with_a_late_one(before).await);
+        }
+        assert_eq!(most, joined, "after {before}");
+    }
+}
+
+async fn group_with_a_late_one(before: usize) -> usize {
+    let gathering = Gathering::new();
+    goes_at_once(&gathering, before);
+    gathering.add(());
+    let late = async {
+        for _ in 0..ENOUGH / 2 {
+            Handle::current().spawn(tokio::task::yield_now()).await.unwrap();
+        }
+        gathering.add(());
+    };
+    tokio::join!(gathering.next_group(), late).0.unwrap().len()
 }
