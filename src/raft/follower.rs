@@ -7,8 +7,10 @@ use std::time::Duration;
 use bytes::Bytes;
 use futures_util::FutureExt as _;
 use futures_util::future::Shared;
-use tonic::Status;
+use tonic::transport::Channel;
+use tonic::{Code, Status};
 
+use super::call::Call;
 use super::network::VERSION;
 use super::peers::{Lane, Peers};
 use super::tap::Tap;
@@ -28,8 +30,8 @@ struct Asking {
     peers: Arc<dyn Peers>,
     id: u64,
     tap: Arc<Tap>,
-    /// Held while the leader is asked.
-    turn: tokio::sync::Mutex<()>,
+    /// Held while the leader is asked, with what is kept from the last question.
+    turn: tokio::sync::Mutex<Option<Asked>>,
     /// The question that comes next: who asks now may still join it, because it was not sent.
     next: Mutex<Option<Question>>,
 }
@@ -61,12 +63,12 @@ impl FollowerLog {
             let (asking, leader) = (self.asking.clone(), self.log.leader());
             let limit = self.log.options.timing.election_max.max(ANSWER_TIME_MIN);
             let ask = async move {
-                let _turn = asking.turn.lock().await;
+                let mut last = asking.turn.lock().await;
                 // A question costs as much as a read: those that are ready to run join it first.
                 tokio::task::yield_now().await;
                 drop(asking.next.lock().unwrap_or_else(PoisonError::into_inner).take());
                 let leader = leader.borrow().clone()?;
-                let asked = tokio::time::timeout(limit, asking.ask(&leader)).await;
+                let asked = tokio::time::timeout(limit, asking.ask(&mut last, &leader)).await;
                 asked.ok()?.inspect_err(|error| tracing::debug!(%error, "no read index")).ok()
             };
             let ask: BoxFuture<'static, Option<ReadIndex>> = Box::pin(ask);
@@ -92,15 +94,47 @@ impl FollowerLog {
 
 impl Asking {
     /// No read may join the question any more: this node's vote must be looked at after the last has come.
-    async fn ask(&self, leader: &Leader) -> Result<ReadIndex, Status> {
-        let channel = self.peers.channel(leader.id, &leader.info, Lane::Read);
+    async fn ask(&self, last: &mut Option<Asked>, leader: &Leader) -> Result<ReadIndex, Status> {
+        let channel = || self.peers.channel(leader.id, &leader.info, Lane::Read);
         let header = proto::Header { version: VERSION, sender: self.id, target: leader.id };
         let follows = self.tap.follows(leader.leadership);
         let follows_in_term = if follows { leader.leadership.term } else { 0 };
         let request = proto::ReadIndexRequest { header: Some(header), follows_in_term };
-        let answer = RaftClient::new(channel).read_index(request).await?.into_inner();
+        last.take_if(|last| last.leadership != leader.leadership);
+        let asked = last.get_or_insert_with(|| Asked::new(leader.leadership));
+        let answer = asked.ask(channel, request).await?;
         let read = answer.read.ok_or_else(|| Status::internal("an answer without an index"))?;
         Ok(ReadIndex { index: read.index, leadership: leader.leadership })
+    }
+}
+
+/// The leader that was asked last.
+struct Asked {
+    leadership: Leadership,
+    call: Call<proto::ReadIndexRequest, proto::ReadIndexResponse>,
+    /// Its program takes a call for each question.
+    is_older: bool,
+}
+
+impl Asked {
+    fn new(leadership: Leadership) -> Self {
+        Self { leadership, call: Call::default(), is_older: false }
+    }
+
+    async fn ask(
+        &mut self,
+        channel: impl Fn() -> Channel,
+        request: proto::ReadIndexRequest,
+    ) -> Result<proto::ReadIndexResponse, Status> {
+        let client = || RaftClient::new(channel());
+        if !self.is_older {
+            let begin = |questions| async { client().read_index_stream(questions).await };
+            match self.call.ask(request, begin).await {
+                Err(status) if status.code() == Code::Unimplemented => self.is_older = true,
+                answer => return answer,
+            }
+        }
+        Ok(Box::pin(client().read_index(request)).await?.into_inner())
     }
 }
 
@@ -127,3 +161,6 @@ const ANSWER_TIME_MIN: Duration = Duration::from_millis(250);
 
 /// For what the leader has committed to arrive here. Where it takes longer, the leader answers.
 const APPLY_TIME: Duration = Duration::from_millis(500);
+
+#[cfg(test)]
+mod tests;

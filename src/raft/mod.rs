@@ -4,6 +4,7 @@
 //! and no type that names plaintext is imported, so that a sealed node replicates like any other.
 
 mod ballots;
+mod call;
 mod callers;
 mod candidacy;
 mod config;

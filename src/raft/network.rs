@@ -17,12 +17,11 @@ use openraft::raft::{
     AppendEntriesRequest, AppendEntriesResponse, SnapshotResponse, TransferLeaderError,
     TransferLeaderRequest, TransferLeaderResponse, VoteRequest, VoteResponse,
 };
-use tokio::sync::mpsc;
 use tokio::time::Instant;
-use tonic::Streaming;
 use tonic::transport::Channel;
 
 use super::OwnStatus;
+use super::call::Call;
 use super::peers::{Lane, Peers, Statuses};
 use super::snapshot::SnapshotData;
 use super::types::{
@@ -55,7 +54,7 @@ impl Network {
             client,
             header,
             lane,
-            heartbeats: None,
+            heartbeats: Call::default(),
             statuses: self.statuses.clone(),
             own: self.own.clone(),
             backoff: self.backoff.clone(),
@@ -86,7 +85,8 @@ pub(super) struct Connection {
     client: RaftClient<Channel>,
     header: proto::Header,
     lane: Lane,
-    heartbeats: Option<Heartbeats>,
+    /// Each read of a client may want one.
+    heartbeats: Call<proto::AppendRequest, proto::AppendResponse>,
     statuses: Arc<Statuses>,
     own: Arc<OwnStatus>,
     backoff: Vec<Duration>,
@@ -113,64 +113,12 @@ impl Measured {
     }
 }
 
-/// A call that stays open: each read of a client may want a heartbeat, and a call for each costs
-/// several times as much. Nothing but the last question is ever under way.
-struct Heartbeats {
-    questions: mpsc::Sender<proto::AppendRequest>,
-    answers: Streaming<proto::AppendResponse>,
-}
-
-impl Heartbeats {
-    /// As [`Self::ask`]. The question goes with the call: two round trips may not fit into a
-    /// heartbeat's time where one does, and then none would be answered after one that was late.
-    async fn open(
-        client: &mut RaftClient<Channel>,
-        question: proto::AppendRequest,
-    ) -> Result<(proto::AppendResponse, Self), tonic::Status> {
-        let (questions, receiver) = mpsc::channel(1);
-        questions.send(question).await.map_err(|_| Self::ended())?;
-        let sent = futures_util::stream::unfold(receiver, |mut receiver| async move {
-            receiver.recv().await.map(|question| (question, receiver))
-        });
-        let answers = client.append_stream(sent).await?.into_inner();
-        Self { questions, answers }.answer().await
-    }
-
-    /// The answer, and the call for the next question: whoever gives up waiting gives up the call,
-    /// so that no answer is taken for another's.
-    async fn ask(
-        self,
-        question: proto::AppendRequest,
-    ) -> Result<(proto::AppendResponse, Self), tonic::Status> {
-        self.questions.send(question).await.map_err(|_| Self::ended())?;
-        self.answer().await
-    }
-
-    async fn answer(mut self) -> Result<(proto::AppendResponse, Self), tonic::Status> {
-        let answer = self.answers.message().await?.ok_or_else(Self::ended)?;
-        Ok((answer, self))
-    }
-
-    fn ended() -> tonic::Status {
-        tonic::Status::unavailable("the call for heartbeats has ended")
-    }
-}
-
 impl Connection {
     async fn heartbeat(
         &mut self,
         question: proto::AppendRequest,
     ) -> Result<proto::AppendResponse, tonic::Status> {
-        if let Some(open) = self.heartbeats.take() {
-            // It may have ended since: the node began anew, or refused what was asked last.
-            if let Ok((answer, open)) = open.ask(question.clone()).await {
-                self.heartbeats = Some(open);
-                return Ok(answer);
-            }
-        }
-        let (answer, open) = Heartbeats::open(&mut self.client, question).await?;
-        self.heartbeats = Some(open);
-        Ok(answer)
+        self.heartbeats.ask(question, |questions| self.client.append_stream(questions)).await
     }
 
     fn note(&self, response: &proto::AppendResponse) {

@@ -28,6 +28,18 @@ struct Followers {
     voters: BTreeMap<u64, Option<Answering>>,
     /// Nobody rests before.
     hurried_until: Option<Instant>,
+    /// Until when each is taken for one that answers reads; learners too.
+    readers: BTreeMap<u64, Instant>,
+}
+
+impl Followers {
+    fn reads(&self, node: u64, now: Instant) -> bool {
+        self.readers.get(&node).is_some_and(|until| now < *until)
+    }
+
+    fn is_wanted(&self, node: u64, now: Instant) -> bool {
+        self.hurried_until > Some(now) || self.reads(node, now)
+    }
 }
 
 #[derive(Clone, Copy)]
@@ -46,7 +58,7 @@ impl Pace {
         Self::new(Duration::from_millis(5))
     }
 
-    /// So far a follower is behind, unless somebody waits for it: see [`Self::hurry`].
+    /// So far a follower is behind, unless somebody waits for it: see [`Self::hurry`] and [`Self::note_reader`].
     pub(super) fn of_entries() -> Self {
         Self::new(Duration::from_millis(20))
     }
@@ -58,7 +70,8 @@ impl Pace {
     /// Those beside this node. With none, nobody rests.
     pub(super) fn set_voters(&self, others: impl Iterator<Item = u64>) {
         let voters: BTreeMap<_, _> = others.map(|node| (node, None)).collect();
-        *self.lock() = Followers { needed: voters.len().div_ceil(2), voters, hurried_until: None };
+        *self.lock() =
+            Followers { needed: voters.len().div_ceil(2), voters, ..Followers::default() };
     }
 
     /// Until when a message waits that is due `now`.
@@ -69,21 +82,41 @@ impl Pace {
         let others = followers.voters.iter().filter(|(other, _)| **other != node);
         let others = others.filter_map(|(_, other)| other.filter(is_recent));
         let quicker = others.filter(|other| !other.rests && other.takes <= own.takes);
-        if quicker.count() < followers.needed || followers.hurried_until > Some(now) {
+        if quicker.count() < followers.needed || followers.is_wanted(node, now) {
             return None;
         }
         followers.voters.insert(node, Some(Answering { rests: true, ..own }));
         Some(own.asked + self.rest)
     }
 
-    /// Returns at the time that [`Self::rest`] has given, or once all are hurried.
-    pub(super) async fn rested(&self, until: Option<Instant>) {
-        let hurried = self.hurried.notified();
-        if let Some(until) = until
-            && self.lock().hurried_until <= Some(Instant::now())
-        {
-            drop(timeout_at(until, hurried).await);
+    /// Returns at the time that [`Self::rest`] has given, or once `node` is wanted.
+    pub(super) async fn rested(&self, node: u64, until: Option<Instant>) {
+        let Some(until) = until else { return };
+        // Not the time of each look: who was wanted since stays so, however late this is woken.
+        let begun = Instant::now();
+        loop {
+            let hurried = self.hurried.notified();
+            let is_wanted = self.lock().is_wanted(node, begun);
+            if is_wanted || timeout_at(until, hurried).await.is_err() {
+                return;
+            }
         }
+    }
+
+    /// Reads wait there for its entries: its own rest ends, and none begins for as long as one takes.
+    pub(super) fn note_reader(&self, node: u64, now: Instant) {
+        let mut followers = self.lock();
+        followers.readers.retain(|_, until| now < *until);
+        let is_new = followers.readers.insert(node, now + self.rest).is_none();
+        drop(followers);
+        if is_new {
+            self.hurried.notify_waiters();
+        }
+    }
+
+    /// Whether it has just asked on behalf of reads.
+    pub(super) fn is_reader(&self, node: u64) -> bool {
+        self.lock().reads(node, Instant::now())
     }
 
     /// Ends all rests, and none begins for as long as one takes.

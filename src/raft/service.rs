@@ -13,6 +13,7 @@ use openraft::raft::{
     AppendEntriesRequest, StreamAppendError, StreamAppendResult, TransferLeaderError,
     TransferLeaderRequest, VoteRequest, VoteResponse,
 };
+use tokio::time::Instant;
 use tonic::{Request, Response, Status, Streaming};
 
 use super::Raft;
@@ -292,15 +293,25 @@ impl raft_server::Raft for RaftService {
         request: Request<proto::ReadIndexRequest>,
     ) -> Result<Response<proto::ReadIndexResponse>, Status> {
         let admitted = self.admit(&request)?;
-        admitted.check(request.get_ref().header.as_ref(), admitted.peer)?;
-        // Who asks will wait until it has applied so far.
-        self.statuses.entries.hurry();
-        let read =
-            match self.read_index_by_witness(admitted.peer, request.get_ref().follows_in_term) {
-                Some(read) => read,
-                None => self.read_index_by_heartbeats().await?,
-            };
-        Ok(Response::new(proto::ReadIndexResponse { read: Some(encode_log_id(&read)) }))
+        self.tell_read_index(admitted, request.into_inner()).await.map(Response::new)
+    }
+
+    type ReadIndexStreamStream =
+        Pin<Box<dyn Stream<Item = Result<proto::ReadIndexResponse, Status>> + Send>>;
+
+    async fn read_index_stream(
+        &self,
+        request: Request<Streaming<proto::ReadIndexRequest>>,
+    ) -> Result<Response<Self::ReadIndexStreamStream>, Status> {
+        let (admitted, service) = (self.admit(&request)?, Arc::new(self.clone()));
+        Ok(Response::new(Box::pin(request.into_inner().then(move |question| {
+            let service = service.clone();
+            async move {
+                let question = question?;
+                service.statuses.note_contact();
+                service.tell_read_index(admitted, question).await
+            }
+        }))))
     }
 
     async fn spare(
@@ -319,6 +330,22 @@ impl raft_server::Raft for RaftService {
 }
 
 impl RaftService {
+    async fn tell_read_index(
+        &self,
+        admitted: Admitted,
+        question: proto::ReadIndexRequest,
+    ) -> Result<proto::ReadIndexResponse, Status> {
+        admitted.check(question.header.as_ref(), admitted.peer)?;
+        // Who asks will wait until it has applied so far.
+        self.statuses.entries.note_reader(admitted.peer, Instant::now());
+        let read = match self.read_index_by_witness(admitted.peer, question.follows_in_term) {
+            Some(read) => read,
+            // Seldom needed, and large.
+            None => Box::pin(self.read_index_by_heartbeats()).await?,
+        };
+        Ok(proto::ReadIndexResponse { read: Some(encode_log_id(&read)) })
+    }
+
     /// The newest entry that anybody may have read, here or at a follower. `None` unless `witness`, which
     /// follows this node in `term`, makes a quorum with it.
     fn read_index_by_witness(&self, witness: u64, term: u64) -> Option<LogId> {

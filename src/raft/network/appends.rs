@@ -136,7 +136,7 @@ impl Appends {
                     }
                 }
                 message = input.next(), if has_room => self.take(message),
-                () = self.statuses.entries.rested(rests_until), if rests_until.is_some() => {
+                () = self.statuses.entries.rested(self.header.target, rests_until), if rests_until.is_some() => {
                     self.rests_until = None;
                 }
                 () = &mut self.put_off_until, if self.put_off.is_some() => self.send_put_off(),
@@ -158,7 +158,9 @@ impl Appends {
         }
         // No write waits for its answer.
         let is_settled = message.entries.is_empty() && message.leader_commit >= message.prev_log_id;
-        if is_settled && self.is_busy && self.put_off.is_none() {
+        let may_wait = is_settled && self.is_busy && self.put_off.is_none();
+        // Reads at a follower do.
+        if may_wait && !self.statuses.entries.is_reader(self.header.target) {
             self.put_off_until.as_mut().reset(Instant::now() + PUT_OFF);
             self.put_off = Some(message);
         } else {

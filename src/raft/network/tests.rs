@@ -9,9 +9,9 @@ use hyper::service::service_fn;
 use hyper_util::rt::{TokioExecutor, TokioIo};
 use tokio::net::TcpListener;
 use tokio::runtime::Handle;
-use tokio::sync::{Notify, oneshot};
+use tokio::sync::{Notify, mpsc, oneshot};
 use tonic::transport::Endpoint;
-use tonic::{Request, Response, Status};
+use tonic::{Request, Response, Status, Streaming};
 use tower_service::Service as _;
 
 use super::appends::STALL;
@@ -118,6 +118,16 @@ impl Raft for Echo {
         &self,
         _: Request<proto::ReadIndexRequest>,
     ) -> Result<Response<proto::ReadIndexResponse>, Status> {
+        Err(Status::unimplemented("read index"))
+    }
+
+    type ReadIndexStreamStream =
+        futures_util::stream::Empty<Result<proto::ReadIndexResponse, Status>>;
+
+    async fn read_index_stream(
+        &self,
+        _: Request<Streaming<proto::ReadIndexRequest>>,
+    ) -> Result<Response<Self::ReadIndexStreamStream>, Status> {
         Err(Status::unimplemented("read index"))
     }
 

@@ -57,12 +57,24 @@ async fn a_hurry_ends_a_rest_and_none_begins_for_as_long() {
     let answer = |at| (0..2).for_each(|node| pace.note_answer(node, at, hour * node as u32));
     answer(now);
     let until = pace.rest(1, now);
-    let mut rested = Box::pin(pace.rested(until));
+    let mut rested = Box::pin(pace.rested(1, until));
     assert!((&mut rested).now_or_never().is_none());
     pace.hurry();
     assert!(rested.now_or_never().is_some());
-    assert!(pace.rested(until).now_or_never().is_some());
+    assert!(pace.rested(1, until).now_or_never().is_some());
     assert_eq!(pace.rest(1, now), None);
     answer(now + hour * 2);
     assert!(pace.rest(1, now + hour * 2).is_some());
+}
+
+#[test]
+fn a_follower_rests_again_once_nobody_reads_there() {
+    let now = Instant::now();
+    let pace = answered(&[1, 2, 3, 4], now);
+    let resting = |at| (0..4).filter(|node| pace.rest(*node, at).is_some()).collect::<Vec<_>>();
+    pace.note_reader(3, now);
+    assert_eq!(resting(now), [2]);
+    let later = now + pace.rest;
+    (0..4).for_each(|node| pace.note_answer(node, later, Duration::from_micros(node + 1)));
+    assert_eq!(resting(later), [2, 3]);
 }

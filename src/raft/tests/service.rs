@@ -84,12 +84,14 @@ async fn a_node_alone_has_caught_up_once_it_has_applied_all_of_its_log() {
 }
 
 #[tokio::test]
-async fn a_standby_that_reads_does_not_rest() {
+async fn a_standby_that_reads_does_not_rest_and_others_do() {
     let node = leading(Arc::new(NoObserver)).await;
-    let mut rested = Box::pin(node.statuses.entries.rested(Some(Instant::now() + DEADLINE)));
-    assert!((&mut rested).now_or_never().is_none());
+    let until = Some(Instant::now() + DEADLINE);
+    let mut rests = [8, 9].map(|of| Box::pin(node.statuses.entries.rested(of, until)));
+    let mut have_ended = || rests.each_mut().map(|rest| rest.now_or_never().is_some());
+    assert_eq!(have_ended(), [false, false]);
     read_index(&node, 0).await;
-    assert!(rested.now_or_never().is_some());
+    assert_eq!(have_ended(), [true, false]);
     node.shutdown().await;
 }
 

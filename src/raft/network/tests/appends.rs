@@ -54,6 +54,24 @@ async fn raft_hears_of_an_entry_once_all_messages_that_end_there_are_answered() 
     }
 }
 
+#[tokio::test]
+async fn a_follower_that_reads_is_told_at_once_what_is_committed() {
+    let arrived = watch::Sender::new(0);
+    let counted = arrived.clone();
+    let script: Script = Arc::new(move |_| {
+        counted.send_modify(|count| *count += 1);
+        async {}.boxed()
+    });
+    let mut network = scripted(script).await;
+    network.statuses.entries.note_reader(8, Instant::now() + HOUR);
+    let mut connection = network.new_client(8, &NodeInfo::default()).await;
+    // For another, the third would take the place of the second.
+    let input = stream::iter([(0, 2), (2, 2), (2, 4)]).map(message);
+    let answers = connection.pipeline(input).await.unwrap();
+    tokio::time::timeout(STALL, answers.count()).await.unwrap();
+    assert_eq!(*arrived.borrow(), 3);
+}
+
 #[test]
 fn what_was_committed_in_a_later_term_is_not_told_in_an_earlier_one() {
     for (term, is_told) in [(1, true), (2, true), (3, false)] {
@@ -230,7 +248,7 @@ async fn a_write_that_is_held_up_ends_all_rests() {
     let (node, leadership) = leader_of(&followers).await;
     tokio::select! {
         biased;
-        () = node.statuses.entries.rested(Some(Instant::now() + HOUR)) => {}
+        () = node.statuses.entries.rested(8, Some(Instant::now() + HOUR)) => {}
         written = node.propose(put(leadership, 1, b"a")) => panic!("{written:?}"),
         () = tokio::time::sleep(STALL) => panic!("nobody was hurried"),
     }
