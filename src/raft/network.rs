@@ -85,7 +85,7 @@ pub(super) struct Connection {
     client: RaftClient<Channel>,
     header: proto::Header,
     lane: Lane,
-    /// Each read of a client may want one.
+    /// Kept open: where an inquiry cannot confirm reads, each round of them wants one.
     heartbeats: Call<proto::AppendRequest, proto::AppendResponse>,
     statuses: Arc<Statuses>,
     own: Arc<OwnStatus>,

@@ -159,7 +159,7 @@ impl Appends {
         // No write waits for its answer.
         let is_settled = message.entries.is_empty() && message.leader_commit >= message.prev_log_id;
         let may_wait = is_settled && self.is_busy && self.put_off.is_none();
-        // Reads at a follower do.
+        // A follower that answers reads holds them until it hears that this is committed.
         if may_wait && !self.statuses.entries.is_reader(self.header.target) {
             self.put_off_until.as_mut().reset(Instant::now() + PUT_OFF);
             self.put_off = Some(message);
