@@ -4,6 +4,10 @@
 
 #![expect(unsafe_code, reason = "passes calls on to an allocator")]
 
+#[cfg(target_arch = "x86_64")]
+#[path = "global/prefetch.rs"]
+mod prefetch;
+
 use std::alloc::{GlobalAlloc, Layout};
 
 use mimalloc::MiMalloc;
@@ -44,7 +48,13 @@ unsafe impl GlobalAlloc for Allocator {
 unsafe fn allocate(layout: Layout) -> *mut u8 {
     // Every block is of whole words. The crate asks for alignment even then, which takes two calls more.
     if layout.align() <= align_of::<usize>() {
-        return mi_malloc(layout.size()).cast();
+        let block: *mut u8 = mi_malloc(layout.size()).cast();
+        #[cfg(target_arch = "x86_64")]
+        if !block.is_null() {
+            // SAFETY: as just seen.
+            unsafe { prefetch::next_block(block, layout.size()) };
+        }
+        return block;
     }
     // SAFETY: by the caller's contract.
     unsafe { MiMalloc.alloc(layout) }

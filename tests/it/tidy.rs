@@ -348,6 +348,7 @@ const MAY_BE_UNSAFE: &[&str] = &[
     "benches/requests/allocated.rs",
     "src/allocator.rs",
     "src/allocator/global.rs",
+    "src/allocator/global/prefetch.rs",
     "src/allocator/stack.rs",
     "src/allocator/tests.rs",
     "src/cluster/presence.rs",
