@@ -1,10 +1,10 @@
 //! When a node votes, and when it stands for election.
 //!
 //! A node that has just started cannot know what lease it gave a leader before: until the longest
-//! election timeout is over it grants no vote and does not stand. A sealed node stands only when
-//! there has been no leader for long, as a caretaker: it replicates until an unsealed node can
-//! lead. So does one that is stalled. One that was removed never stands. One whose disk is slow
-//! lets the election end in which it has voted.
+//! election timeout is over, or it has seen that leader end, it grants no vote and does not stand.
+//! A sealed node stands only when there has been no leader for long, as a caretaker: it replicates
+//! until an unsealed node can lead. So does one that is stalled. One that was removed never stands.
+//! One whose disk is slow lets the election end in which it has voted.
 
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Mutex, PoisonError};
@@ -29,6 +29,8 @@ pub enum Stall {
 pub(super) struct Candidacy {
     /// Until then votes are refused.
     guarded_until: Instant,
+    /// No lease that it gave before it started is left.
+    is_guard_lifted: AtomicBool,
     timing: Timing,
     /// Until then it does not stand; `None` while a vote is being saved.
     waits_until: Mutex<Option<Instant>>,
@@ -57,6 +59,7 @@ impl Candidacy {
         let guard = if has_voted { timing.election_max } else { Duration::ZERO };
         Self {
             guarded_until: now + guard,
+            is_guard_lifted: AtomicBool::new(false),
             timing: *timing,
             waits_until: Mutex::new(Some(now)),
             heard: Mutex::new(Heard { at: now, silence: None }),
@@ -116,7 +119,7 @@ impl Candidacy {
         drop(self.is_ahead.subscribe().wait_for(|is_ahead| *is_ahead).await);
     }
 
-    /// How long this node, which has just started, goes on leaving elections to others.
+    /// What is left of the time of an election since this node started.
     pub(super) fn guarded_for(&self) -> Duration {
         self.guarded_until.saturating_duration_since(Instant::now())
     }
@@ -155,8 +158,10 @@ impl Candidacy {
         saved
     }
 
-    /// The leader that was voted for is not merely silent.
-    pub(super) fn end_wait(&self) {
+    /// The leader that was voted for is not merely silent: there is nobody to wait for, and a lease of
+    /// before this node's start was that leader's or has ended with its election.
+    pub(super) fn note_end_of_leader(&self) {
+        self.is_guard_lifted.store(true, Ordering::Relaxed);
         if let Some(until) = self.waits_until().as_mut() {
             *until = Instant::now();
         }
@@ -172,7 +177,11 @@ impl Candidacy {
 
     /// Whether it may answer a candidate: one whom the leader itself has asked to stand, always.
     pub(super) fn may_vote(&self, leadership_transfer: bool) -> bool {
-        leadership_transfer || Instant::now() >= self.guarded_until
+        leadership_transfer || !self.is_guarded()
+    }
+
+    fn is_guarded(&self) -> bool {
+        Instant::now() < self.guarded_until && !self.is_guard_lifted.load(Ordering::Relaxed)
     }
 
     pub(super) fn accepts_transfer(&self) -> bool {
@@ -182,7 +191,7 @@ impl Candidacy {
     /// Whether it may stand of its own accord.
     pub(super) fn may_stand(&self) -> bool {
         !self.is_removed.load(Ordering::Relaxed)
-            && Instant::now() >= self.guarded_until
+            && !self.is_guarded()
             && self.waits_until().is_some_and(|until| Instant::now() >= until)
             && (self.accepts_transfer() || self.is_leaderless())
     }

@@ -22,7 +22,7 @@ impl RaftLog {
             return;
         }
         self.ended_term.store(vote.leader_id.term, Ordering::Relaxed);
-        self.candidacy.end_wait();
+        self.candidacy.note_end_of_leader();
         // Gives the lease up, and no more: it is not this node that is named.
         let given_up = TransferLeaderRequest::new(vote, node, None);
         if self.raft.handle_transfer_leader(given_up).await.is_err() {

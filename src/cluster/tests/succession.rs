@@ -23,14 +23,39 @@ async fn only_the_end_of_the_leader_ends_its_term() {
 /// `a` leads, and `b` has no timer that runs out while a test lasts.
 async fn with_a_patient_voter() -> World {
     let mut world = World::of(&["a"], slow()).await;
-    let hour = Duration::from_secs(3600);
-    world.options.timing =
-        Timing { election_min: hour, election_max: hour * 2, ..Timing::default() };
+    world.options = without_timeouts();
     world.start("b").await;
     world.options = slow();
     world.join("b").await;
     world.node("b").raft.set_candidate(true);
     world
+}
+
+/// As [`with_a_patient_voter`], and `c` is as patient, and sealed. So is who is started again.
+async fn with_two_patient_voters() -> World {
+    let mut world = with_a_patient_voter().await;
+    world.options = without_timeouts();
+    world.start("c").await;
+    world.join("c").await;
+    world.put(1, b"one").await;
+    for name in ["b", "c"] {
+        world.holds(name, 1, b"one").await;
+    }
+    world
+}
+
+/// `a` ends, `b` and `c` see it, and `b` leads.
+async fn b_follows_a(mut world: World) {
+    let leader = world.stop("a").await.raft.id();
+    let [b, c] = ["b", "c"].map(|name| world.node(name).raft.leader_has_ended(leader));
+    within(futures_util::future::join(b, c), "both have voted").await;
+    world.leader(|name| name == "b").await;
+}
+
+fn without_timeouts() -> Options {
+    let hour = Duration::from_secs(3600);
+    let timing = Timing { election_min: hour, election_max: hour * 2, ..Timing::default() };
+    Options { timing, ..Options::default() }
 }
 
 fn slow() -> Options {
@@ -53,6 +78,19 @@ async fn a_voter_that_has_just_started_is_asked_until_it_may_vote() {
     world.restart("c").await;
     within(world.node("b").raft.leader_has_ended(leader), "`b` has stood").await;
     world.leader(|name| name == "b").await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 1)]
+async fn voters_that_have_just_started_elect_at_once_where_they_see_the_leader_end() {
+    let mut world = with_two_patient_voters().await;
+    for name in ["b", "c"] {
+        world.restart(name).await;
+        world.holds(name, 1, b"one").await;
+    }
+    world.node("b").raft.set_candidate(true);
+    world.part("a", "c");
+    world.put(2, b"two").await;
+    b_follows_a(world).await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 1)]

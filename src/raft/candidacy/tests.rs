@@ -20,6 +20,15 @@ async fn a_node_that_voted_before_it_started_grants_nothing_at_first() {
 }
 
 #[tokio::test]
+async fn a_node_that_has_just_started_votes_and_stands_once_it_has_seen_its_leader_end() {
+    let restarted = Candidacy::new(&Timing::new(Profile::Wan, 100), true);
+    restarted.set_candidate(true);
+    restarted.note_end_of_leader();
+    assert!(restarted.may_vote(false));
+    assert!(restarted.may_stand());
+}
+
+#[tokio::test]
 async fn a_sealed_node_stands_after_long_without_a_leader_unless_it_was_removed() {
     let mut timing = Timing::new(Profile::Wan, 100);
     timing.election_max = Duration::ZERO;
@@ -58,7 +67,7 @@ async fn a_node_stands_neither_while_it_saves_a_vote_nor_soon_after_a_slow_one_f
     assert!(!candidacy.saving_vote(true, async { candidacy.may_stand() }).await);
     assert!(!candidacy.may_stand() && !candidacy.is_saving_vote());
     assert!(candidacy.accepts_transfer());
-    candidacy.end_wait();
+    candidacy.note_end_of_leader();
     assert!(candidacy.may_stand());
 }
 
