@@ -2,9 +2,10 @@
 //!
 //! A node that has just started cannot know what lease it gave a leader before: until the longest
 //! election timeout is over, or it has seen that leader end, it grants no vote and does not stand.
-//! A sealed node stands only when there has been no leader for long, as a caretaker: it replicates
-//! until an unsealed node can lead. So does one that is stalled. One that was removed never stands.
-//! One whose disk is slow lets the election end in which it has voted.
+//! A sealed node stands only as a caretaker, which replicates until an unsealed node can lead: when
+//! there has been no leader for long, or when it has entries that a candidate lacks. One that is
+//! stalled stands only after long. One that was removed never stands. One whose disk is slow lets
+//! the election end in which it has voted.
 
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Mutex, PoisonError};
@@ -193,7 +194,12 @@ impl Candidacy {
         !self.is_removed.load(Ordering::Relaxed)
             && !self.is_guarded()
             && self.waits_until().is_some_and(|until| Instant::now() >= until)
-            && (self.accepts_transfer() || self.is_leaderless())
+            && (self.accepts_transfer() || self.is_in_the_way() || self.is_leaderless())
+    }
+
+    /// It must refuse its vote to one that wants to lead, which may be the only one that could serve.
+    fn is_in_the_way(&self) -> bool {
+        *self.is_ahead.borrow() && self.stall().is_none()
     }
 }
 

@@ -260,8 +260,8 @@ impl RaftLog {
     }
 
     /// Whether this node may lead: it is unsealed and can open the keyring. One that may not
-    /// stands all the same, as caretaker, after long without a leader; and while it leads, it
-    /// hands over as soon as another can lead.
+    /// stands all the same, as caretaker, after long without a leader or where a candidate lacks
+    /// entries that it has; and while it leads, it hands over as soon as another can lead.
     pub fn set_candidate(&self, candidate: bool) {
         self.own.unsealed.store(candidate, Ordering::Relaxed);
         self.candidacy.set_candidate(candidate);

@@ -61,11 +61,13 @@ impl RaftLog {
         }
     }
 
-    /// False where this node has voted since, may not stand, or has stopped.
+    /// False where this node has voted since, or has stopped. One that may not stand yet looks again: a
+    /// sealed one learns that it must only when another asks for its vote.
     async fn stand_after(&self, ended: Vote) -> bool {
         let now = self.raft.server_metrics().borrow_watched().vote;
         // A round of questions first: those who have not seen it yet say no.
-        now == ended && self.candidacy.may_stand() && self.raft.trigger().elect(true).await.is_ok()
+        now == ended
+            && (!self.candidacy.may_stand() || self.raft.trigger().elect(true).await.is_ok())
     }
 
     /// Whether nothing more will come of who led in this term, though its connections may be open yet.

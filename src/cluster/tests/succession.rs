@@ -94,6 +94,14 @@ async fn voters_that_have_just_started_elect_at_once_where_they_see_the_leader_e
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 1)]
+async fn a_sealed_voter_that_has_more_of_the_log_is_elected_at_once_and_hands_over() {
+    let world = with_two_patient_voters().await;
+    world.part("a", "b");
+    world.put(2, b"two").await;
+    b_follows_a(world).await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 1)]
 async fn nobody_is_asked_any_more_once_the_leader_is_heard() {
     let world = with_a_patient_voter().await;
     within(world.node("b").raft.leader_has_ended(world.id("a")), "`b` lets it be").await;

@@ -40,6 +40,19 @@ async fn a_sealed_node_stands_after_long_without_a_leader_unless_it_was_removed(
 }
 
 #[tokio::test]
+async fn a_sealed_node_that_is_ahead_of_a_candidate_stands_unless_it_is_stalled_or_hears_a_leader()
+{
+    let candidacy = Candidacy::new(&Timing::new(Profile::Wan, 100), false);
+    candidacy.note_ahead();
+    assert!(candidacy.may_stand() && !candidacy.accepts_transfer());
+    candidacy.set_stall(Some(Stall::Disk));
+    assert!(!candidacy.may_stand());
+    candidacy.set_stall(None);
+    candidacy.hear();
+    assert!(!candidacy.may_stand());
+}
+
+#[tokio::test]
 async fn silence_is_known_once_a_leader_is_heard_again() {
     // So long that no pause of this test is a silence, or so short that each is.
     let mut timing = Timing::new(Profile::Wan, 100);
