@@ -343,12 +343,13 @@ const LAYERS: &[(&str, &[&str])] = &[
 /// what it sealed.
 const MAY_CALL_FROM_SEALED: &[&str] = &["barrier", "raft", "record", "store"];
 
-/// Files with `unsafe` code. Each says in an expectation why.
+/// Files with `unsafe` code. Each says in an expectation why, or the module above it does.
 const MAY_BE_UNSAFE: &[&str] = &[
     "benches/requests/allocated.rs",
     "src/allocator.rs",
     "src/allocator/global.rs",
     "src/allocator/global/prefetch.rs",
+    "src/allocator/global/tests.rs",
     "src/allocator/stack.rs",
     "src/allocator/tests.rs",
     "src/cluster/presence.rs",
@@ -433,10 +434,11 @@ fn only_those_who_read_ciphertext_back_make_it_of_bytes() {
 
 #[test]
 fn unsafe_is_only_where_it_was_reviewed() {
-    let lint = ["unsafe", "_code"].concat();
+    // Not the lint alone: a module has the expectation of the one above it.
+    let signs = ["_code", " {", " fn ", " impl", " extern "].map(|rest| ["unsafe", rest].concat());
     let found: BTreeSet<String> = all_rust()
         .into_iter()
-        .filter(|(_, text)| text.contains(&lint))
+        .filter(|(_, text)| signs.iter().any(|sign| text.contains(sign)))
         .map(|(file, _)| file.strip_prefix(root()).unwrap().to_str().unwrap().to_owned())
         .collect();
     assert_eq!(found, MAY_BE_UNSAFE.iter().map(|file| (*file).to_owned()).collect());
