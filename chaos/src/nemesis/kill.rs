@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use super::Effect;
 use super::scene::{Scene, revive};
+use crate::cluster::Cluster;
 use crate::node::Node;
 
 pub(super) async fn leader(scene: &mut Scene<'_>) -> Result<Effect, String> {
@@ -79,7 +80,14 @@ pub(super) async fn behind_sealed(scene: &mut Scene<'_>) -> Result<Effect, Strin
         node.start().await?;
     }
     let others = cluster.nodes.iter().filter(|node| sealed.iter().all(|one| one.name != node.name));
-    let victim: Vec<_> = others.take(1).map(Arc::clone).collect();
+    let mut victim: Vec<_> = others.take(1).map(Arc::clone).collect();
+    // Just started it lacks entries; once it follows, it may have some that the unsealed standby lacks.
+    if scene.random.within(0..2) == 0 {
+        for node in &sealed {
+            until_it_follows(cluster, node).await?;
+        }
+        victim = scene.leader().await?;
+    }
     let strike = async || {
         for node in &victim {
             node.kill().await?;
@@ -98,6 +106,12 @@ pub(super) async fn behind_sealed(scene: &mut Scene<'_>) -> Result<Effect, Strin
         node.disturbed.end();
     }
     effect
+}
+
+async fn until_it_follows(cluster: &Cluster, node: &Node) -> Result<(), String> {
+    let last = cluster.active().await?.progress().await.ok_or("no progress")?.last;
+    let follows = async || Ok(node.progress().await.is_some_and(|now| now.applied >= last));
+    node.until("to follow", follows).await
 }
 
 /// Away until the log that it lacks is purged, so that it must be sent the state.
