@@ -6,6 +6,7 @@ use hyper::header::{self, HeaderMap, HeaderName, HeaderValue};
 use serde::Serialize;
 use serde_json::{Value, json};
 
+use super::pieces::Pieces;
 use super::status::{Connection, Refusal};
 use crate::request::{self, Body, Error, Operation, Params, Reply, wire};
 
@@ -22,7 +23,7 @@ pub(super) struct Asked {
 pub(super) struct Encoded {
     pub(super) status: StatusCode,
     pub(super) headers: HeaderMap,
-    pub(super) body: Bytes,
+    pub(super) body: Pieces,
 }
 
 pub(super) fn outcome(outcome: Result<Reply, Error>, asked: &Asked) -> Encoded {
@@ -43,7 +44,7 @@ pub(super) fn outcome(outcome: Result<Reply, Error>, asked: &Asked) -> Encoded {
             let status = status(reply.status.unwrap_or(404));
             let headers = headers_of(&reply);
             let (mut headers, body) = match reply.body {
-                Body::Raw(raw) => (with_content_type(headers, &raw.content_type), raw.bytes),
+                Body::Raw(raw) => (with_content_type(headers, &raw.content_type), raw.bytes.into()),
                 Body::Bare(value) => (headers, to_bytes(&value, Newline::Without)),
                 Body::Data(_) | Body::Keys(_) | Body::Forwarded(_) | Body::Empty => {
                     (headers, envelope(reply, asked, Newline::Without))
@@ -85,14 +86,14 @@ pub(super) fn redirect(location: &str) -> Encoded {
     Encoded {
         status: StatusCode::TEMPORARY_REDIRECT,
         headers: HeaderMap::from_iter([(header::CONTENT_TYPE, JSON), (header::LOCATION, value)]),
-        body: Bytes::new(),
+        body: Pieces::default(),
     }
 }
 
 /// 200, without a body.
 pub(super) fn nothing() -> Encoded {
     let headers = HeaderMap::from_iter([(header::CONTENT_TYPE, JSON)]);
-    Encoded { status: StatusCode::OK, headers, body: Bytes::new() }
+    Encoded { status: StatusCode::OK, headers, body: Pieces::default() }
 }
 
 pub(super) fn text(body: &'static str) -> Encoded {
@@ -100,7 +101,7 @@ pub(super) fn text(body: &'static str) -> Encoded {
     Encoded {
         status: StatusCode::OK,
         headers: HeaderMap::from_iter([(header::CONTENT_TYPE, plain)]),
-        body: Bytes::from_static(body.as_bytes()),
+        body: Bytes::from_static(body.as_bytes()).into(),
     }
 }
 
@@ -113,7 +114,7 @@ fn reply(reply: Reply, asked: &Asked) -> Encoded {
         }
         let mut headers = headers_of(&reply);
         headers.entry(header::CONTENT_TYPE).or_insert(JSON);
-        return Encoded { status: StatusCode::NO_CONTENT, headers, body: Bytes::new() };
+        return Encoded { status: StatusCode::NO_CONTENT, headers, body: Pieces::default() };
     }
     let mut headers = headers_of(&reply);
     let code = reply.status;
@@ -122,10 +123,10 @@ fn reply(reply: Reply, asked: &Asked) -> Encoded {
     let (default, body) = match reply.body {
         Body::Raw(raw) => {
             headers = with_content_type(headers, &raw.content_type);
-            (200, raw.bytes)
+            (200, raw.bytes.into())
         }
         Body::Bare(value) => (200, to_bytes(&value, Newline::With)),
-        Body::Empty if reply.is_empty() => (204, Bytes::new()),
+        Body::Empty if reply.is_empty() => (204, Pieces::default()),
         Body::Empty if lists_nothing(&reply, None, asked) => (404, envelope(reply, asked, newline)),
         Body::Data(ref data) if lists_nothing(&reply, Some(data), asked) && code.is_none() => {
             if reply.warnings.is_empty() {
@@ -139,7 +140,7 @@ fn reply(reply: Reply, asked: &Asked) -> Encoded {
     };
     let status = status(code.unwrap_or(default));
     headers.entry(header::CONTENT_TYPE).or_insert(JSON);
-    let body = if status == StatusCode::NO_CONTENT { Bytes::new() } else { body };
+    let body = if status == StatusCode::NO_CONTENT { Pieces::default() } else { body };
     Encoded { status, headers, body }
 }
 
@@ -169,13 +170,16 @@ enum Newline {
     Without,
 }
 
-fn envelope(reply: Reply, asked: &Asked, newline: Newline) -> Bytes {
+fn envelope(reply: Reply, asked: &Asked, newline: Newline) -> Pieces {
     // A wrapped answer shows nothing of what is in the wrapping.
     if reply.wrap_info.is_some() {
         let shown = Reply { auth: None, lease: None, body: Body::Empty, ..reply };
-        return ended(request::envelope(&shown, ""), newline);
+        return ended(request::envelope(&shown, ""), newline).into();
     }
-    let text = request::envelope(&reply, &asked.request_id);
+    let (text, apart) = request::envelope_around(&reply, &asked.request_id);
+    if let Some((place, data)) = apart {
+        return Pieces::inserted(ended(text, newline), place, data);
+    }
     if copies_data(&asked.path)
         && let (Body::Data(mut body), Ok(members)) = (reply.body, wire::parse::<Params>(&text))
     {
@@ -184,7 +188,7 @@ fn envelope(reply: Reply, asked: &Asked, newline: Newline) -> Bytes {
         body.extend(members);
         return to_bytes(&body, newline);
     }
-    ended(text, newline)
+    ended(text, newline).into()
 }
 
 /// Paths whose data stood at the top level before there was an envelope: old clients still read it
@@ -256,9 +260,9 @@ fn status(code: u16) -> StatusCode {
     StatusCode::from_u16(code).unwrap_or(StatusCode::INTERNAL_SERVER_ERROR)
 }
 
-fn to_bytes(value: &impl Serialize, newline: Newline) -> Bytes {
+fn to_bytes(value: &impl Serialize, newline: Newline) -> Pieces {
     // What has text for names can always be written.
-    ended(serde_json::to_vec(value).unwrap_or_default(), newline)
+    ended(serde_json::to_vec(value).unwrap_or_default(), newline).into()
 }
 
 fn ended(mut text: Vec<u8>, newline: Newline) -> Bytes {

@@ -16,6 +16,7 @@ mod forwarded;
 mod json;
 mod listener;
 mod path;
+mod pieces;
 pub mod probe;
 mod proxy_protocol;
 mod request_id;

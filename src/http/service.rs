@@ -7,7 +7,6 @@ use std::sync::Arc;
 use std::task::{Context, Poll};
 use std::time::Duration;
 
-use bytes::Bytes;
 use futures_util::TryStreamExt as _;
 use http_body_util::combinators::UnsyncBoxBody;
 use http_body_util::{BodyExt as _, Full, StreamBody};
@@ -26,6 +25,7 @@ use super::decode::{BodyKind, Head, NAMESPACE, Origin};
 use super::encode::{self, Asked, Encoded};
 use super::forwarded;
 use super::path::{self, Printable, Route};
+use super::pieces::Pieces;
 use super::request_id;
 use super::status::Refusal;
 use super::timeouts::{InFlight, Unsent};
@@ -55,7 +55,7 @@ pub(super) struct Service {
 
 /// An answer's body. The request is at work until it is sent.
 pub(super) struct AnswerBody {
-    inner: UnsyncBoxBody<Bytes, io::Error>,
+    inner: UnsyncBoxBody<Pieces, io::Error>,
     in_flight: InFlight,
 }
 
@@ -349,9 +349,12 @@ impl Service {
         form: Form,
         in_flight: InFlight,
     ) -> Response<AnswerBody> {
-        let bytes = if form.is_head { Bytes::new() } else { encoded.body };
+        let bytes = if form.is_head { Pieces::default() } else { encoded.body };
         let body = match download.filter(|_| !form.is_head) {
-            Some(download) => StreamBody::new(download.chunks.map_ok(Frame::data)).boxed_unsync(),
+            Some(download) => {
+                let frames = download.chunks.map_ok(|chunk| Frame::data(chunk.into()));
+                StreamBody::new(frames).boxed_unsync()
+            }
             None => Full::new(bytes).map_err(|never| match never {}).boxed_unsync(),
         };
         let body = AnswerBody { inner: body, in_flight };

@@ -9,9 +9,11 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::task::{Context, Poll, ready};
 use std::time::Duration;
 
-use bytes::{Buf, Bytes};
+use bytes::Buf;
 use tokio::io::{AsyncRead, AsyncReadExt as _, AsyncWrite, ReadBuf};
 use tokio::time::{Instant, Sleep, sleep};
+
+use super::pieces::Pieces;
 
 /// What a connection is doing, seen by whoever watches over it.
 pub(super) struct Activity {
@@ -133,7 +135,7 @@ impl InFlight {
         self.0.state().is_cut_off = true;
     }
 
-    pub(super) fn unsent(&self, bytes: Bytes) -> Unsent {
+    pub(super) fn unsent(&self, bytes: Pieces) -> Unsent {
         let mut state = self.0.state();
         if !state.multiplexed {
             return Unsent { bytes, watcher: None };
@@ -158,17 +160,21 @@ impl Drop for InFlight {
 /// A piece of an answer. A client of HTTP/2 can hold it back by flow control (RFC 9113, 5.2), of which
 /// [`Watched`] sees nothing.
 pub(super) struct Unsent {
-    bytes: Bytes,
+    bytes: Pieces,
     watcher: Option<Arc<Activity>>,
 }
 
 impl Buf for Unsent {
     fn remaining(&self) -> usize {
-        self.bytes.len()
+        self.bytes.remaining()
     }
 
     fn chunk(&self) -> &[u8] {
-        &self.bytes
+        self.bytes.chunk()
+    }
+
+    fn chunks_vectored<'s>(&'s self, slices: &mut [io::IoSlice<'s>]) -> usize {
+        self.bytes.chunks_vectored(slices)
     }
 
     fn advance(&mut self, count: usize) {

@@ -1,6 +1,7 @@
 //! Vault's envelope around what a handler answers: as clients read it, and as a wrapping token
 //! keeps it. The order of its members is part of the interface: shells cut it apart.
 
+use bytes::Bytes;
 use serde::Serialize;
 
 use super::json;
@@ -8,34 +9,58 @@ use super::reply::{Auth, Body, Reply, WrapInfo};
 
 /// As JSON. A body that stands outside the envelope is left out.
 pub fn envelope(reply: &Reply, request_id: &str) -> Vec<u8> {
-    let mut text = Vec::with_capacity(room_for(reply));
+    write(reply, request_id, written(reply).as_ref()).0
+}
+
+/// As [`envelope`], but long data that is JSON already is not copied: it comes second, with the place in the
+/// text where it belongs.
+pub fn envelope_around(reply: &Reply, request_id: &str) -> (Vec<u8>, Option<(usize, Bytes)>) {
+    match written(reply) {
+        Some(data) if data.len() > COPIED_BYTES_MAX => {
+            let (text, place) = write(reply, request_id, Some(&Bytes::new()));
+            (text, Some((place, data)))
+        }
+        data => (write(reply, request_id, data.as_ref()).0, None),
+    }
+}
+
+/// Its data, where that is JSON already.
+fn written(reply: &Reply) -> Option<Bytes> {
+    match &reply.body {
+        Body::Keys(keys) => Some(keys.to_json()),
+        Body::Forwarded(data) => Some(data.clone()),
+        Body::Data(_) | Body::Empty | Body::Bare(_) | Body::Raw(_) => None,
+    }
+}
+
+/// Also tells where the data ends.
+fn write(reply: &Reply, request_id: &str, written: Option<&Bytes>) -> (Vec<u8>, usize) {
+    let mut text = Vec::with_capacity(room_for(reply, written));
     let lease = reply.lease.as_deref();
     let mut object = Object::begin(&mut text);
     object.add("request_id", request_id);
     object.add("lease_id", lease.map_or("", |lease| &lease.id));
     object.add("renewable", lease.is_some_and(|lease| lease.renewable));
     object.add("lease_duration", lease.map_or(0, |lease| lease.ttl.as_secs()));
-    match &reply.body {
-        Body::Data(data) => json::write_object(object.member("data"), data),
-        Body::Keys(keys) => json::write_keys(object.member("data"), keys),
-        Body::Forwarded(data) => object.member("data").extend_from_slice(data),
-        Body::Empty | Body::Bare(_) | Body::Raw(_) => object.add("data", NULL),
+    match (&reply.body, written) {
+        (_, Some(data)) => object.member("data").extend_from_slice(data),
+        (Body::Data(data), None) => json::write_object(object.member("data"), data),
+        (_, None) => object.add("data", NULL),
     }
+    let place = object.text.len();
     object.nest("wrap_info", reply.wrap_info.as_deref(), wrap_info);
     object.add("warnings", Some(&reply.warnings).filter(|warnings| !warnings.is_empty()));
     object.nest("auth", reply.auth.as_deref(), auth);
     object.add("mount_type", &reply.mount_type);
     object.end();
-    text
+    (text, place)
 }
 
 /// Bytes that most take at most: each time that a buffer grows it is copied, and the old one wiped.
-fn room_for(reply: &Reply) -> usize {
+fn room_for(reply: &Reply, written: Option<&Bytes>) -> usize {
     let data = match &reply.body {
         Body::Data(data) => json::room_for_object(data),
-        Body::Keys(keys) => json::room_for_keys(keys),
-        Body::Forwarded(data) => data.len(),
-        Body::Empty | Body::Bare(_) | Body::Raw(_) => 0,
+        _ => written.map_or(0, Bytes::len),
     };
     ENVELOPE_BYTES + data + if reply.auth.is_some() { AUTH_BYTES } else { 0 }
 }
@@ -113,6 +138,9 @@ impl<'t> Object<'t> {
 }
 
 const NULL: Option<bool> = None;
+
+/// To copy and wipe so much costs about what two more pieces do.
+const COPIED_BYTES_MAX: usize = 8 << 10;
 
 const ENVELOPE_BYTES: usize = 320;
 const AUTH_BYTES: usize = 512;

@@ -5,7 +5,7 @@
 
 use serde_json::Value;
 
-use super::{Error, Keys, Params};
+use super::{Error, Params};
 
 /// The member as which `serde_json` hands out a number, so that all its digits are kept. An object that
 /// begins with one of this name is read as a number, or not at all.
@@ -46,22 +46,11 @@ pub fn of_object(members: &Params) -> Vec<u8> {
     json
 }
 
-pub fn of_keys(keys: &Keys) -> Vec<u8> {
-    let mut json = Vec::with_capacity(room_for_keys(keys));
-    write_keys(&mut json, keys);
-    json
-}
-
 /// Bytes that it takes at most, escapes aside. A buffer that grows is copied, and one that is too
 /// large is wiped whole.
 pub fn room_for_object(members: &Params) -> usize {
     let member = |(name, value): (&String, &Value)| name.len() + 4 + room_for_value(value);
     2 + members.iter().map(member).sum::<usize>()
-}
-
-/// As [`room_for_object`].
-pub fn room_for_keys(keys: &Keys) -> usize {
-    r#"{"keys":[]}"#.len() + keys.joined().len() + keys.len() * r#""","#.len()
 }
 
 fn room_for_value(value: &Value) -> usize {
@@ -88,20 +77,6 @@ pub fn write_object(json: &mut Vec<u8>, members: &Params) {
     json.push(b'}');
 }
 
-/// Appends what [`write_object`] would of [`Keys::to_data`].
-pub fn write_keys(json: &mut Vec<u8>, keys: &Keys) {
-    // Of all at once: most are too short for the processor to take many of their bytes together.
-    let any_needs_escape = needs_escape(keys.joined());
-    json.extend_from_slice(br#"{"keys":["#);
-    for (number, key) in keys.iter().enumerate() {
-        if number > 0 {
-            json.push(b',');
-        }
-        if any_needs_escape { write_text(json, key) } else { write_plain(json, key) }
-    }
-    json.extend_from_slice(b"]}");
-}
-
 fn write_value(json: &mut Vec<u8>, value: &Value) {
     match value {
         Value::Object(members) => write_object(json, members),
@@ -121,27 +96,34 @@ fn write_value(json: &mut Vec<u8>, value: &Value) {
     }
 }
 
-fn write_text(json: &mut Vec<u8>, text: &str) {
+pub(super) fn write_text(json: &mut Vec<u8>, text: &str) {
     if needs_escape(text) {
         return drop(serde_json::to_writer(json, text));
     }
-    write_plain(json, text);
-}
-
-/// One that needs no escape.
-fn write_plain(json: &mut Vec<u8>, text: &str) {
     json.push(b'"');
     json.extend_from_slice(text.as_bytes());
     json.push(b'"');
 }
 
-/// RFC 8259, section 7. It does not stop at the first, so that the compiler takes many bytes at once.
+/// It does not stop at the first, so that the compiler takes many bytes at once.
 fn needs_escape(text: &str) -> bool {
     let mut found = false;
     for byte in text.as_bytes() {
-        found |= (*byte < b' ') | (*byte == b'"') | (*byte == b'\\');
+        found |= is_escaped(*byte);
     }
     found
+}
+
+/// How many of its bytes would need an escape in a string.
+pub(super) fn count_escapes(text: &str) -> usize {
+    // Counted in bytes, of which the processor takes the most at once.
+    let count = |piece: &[u8]| piece.iter().map(|byte| u8::from(is_escaped(*byte))).sum::<u8>();
+    text.as_bytes().chunks(224).map(|piece| usize::from(count(piece))).sum()
+}
+
+/// RFC 8259, section 7.
+fn is_escaped(byte: u8) -> bool {
+    (byte < b' ') | (byte == b'"') | (byte == b'\\')
 }
 
 #[cfg(test)]

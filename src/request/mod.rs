@@ -10,10 +10,10 @@ mod outside;
 mod reply;
 pub mod wire;
 
-pub use envelope::envelope;
+pub use envelope::{envelope, envelope_around};
 pub use error::Error;
 pub use identity::{Identity, IdentityAlias, IdentityGroup};
-pub use keys::Keys;
+pub use keys::{Keys, KeysBuilder};
 pub use lease::{Lease, Then};
 pub use outside::{Answer, Answers, Question};
 pub use reply::{Auth, Body, RawBody, Reply, TokenType, WrapInfo};

@@ -22,7 +22,7 @@ pub fn encode_reply(reply: &Reply) -> proto::Reply {
     let body = match &reply.body {
         Body::Empty => None,
         Body::Data(data) => Some(EncodedBody::Data(json::of_object(data).into())),
-        Body::Keys(keys) => Some(EncodedBody::Data(json::of_keys(keys).into())),
+        Body::Keys(keys) => Some(EncodedBody::Data(keys.to_json())),
         Body::Forwarded(data) => Some(EncodedBody::Data(data.clone())),
         Body::Bare(value) => Some(EncodedBody::Bare(json::of_value(value).into())),
         Body::Raw(RawBody { content_type, bytes }) => {

@@ -42,9 +42,7 @@ impl Txn {
         let stored = self.stored_names(directory)?;
         self.note_directory(directory, stored.revision());
         Ok(match self.written_in(directory).is_empty() {
-            true => {
-                stored.starting_with(wanted.start, wanted.after).take(wanted.names_max).collect()
-            }
+            true => stored.keys(wanted.start, wanted.after, wanted.names_max),
             false => self.with_own(directory, &stored, wanted).into_iter().collect(),
         })
     }
@@ -178,7 +176,7 @@ impl Txn {
 }
 
 /// Many directories are empty nearly always, and asked for with each request.
-static EMPTY: LazyLock<Arc<Listing>> = LazyLock::new(|| Arc::new(Listing::EMPTY));
+static EMPTY: LazyLock<Arc<Listing>> = LazyLock::new(|| Arc::new(Listing::empty()));
 
 /// Parts a label from its record's name.
 const AFTER_LABEL: &str = "\0";

@@ -3,7 +3,7 @@
 use std::ops::Range;
 
 use crate::record::{Revision, StoredKey};
-use crate::request::Error;
+use crate::request::{Error, Keys, KeysBuilder};
 
 /// A line for each record of a directory, sorted: its name, unless it was made of something else.
 pub struct Listing {
@@ -12,7 +12,7 @@ pub struct Listing {
     /// The highest of its records': one that was written since has a higher one.
     newest: Revision,
     /// Sorted, in memory too: to jump about in it made a list of 10,000 a third dearer.
-    lines: Lines,
+    lines: Keys,
     /// In the store's order.
     records: Vec<Record>,
 }
@@ -26,12 +26,10 @@ struct Record {
 
 impl Listing {
     /// Of a directory that is not there.
-    pub const EMPTY: Self = Self {
-        revision: Revision::ABSENT,
-        newest: Revision::ABSENT,
-        lines: Lines::EMPTY,
-        records: Vec::new(),
-    };
+    pub fn empty() -> Self {
+        let (revision, newest) = (Revision::ABSENT, Revision::ABSENT);
+        Self { revision, newest, lines: Keys::default(), records: Vec::new() }
+    }
 
     /// The directory's, at the point at which it was listed.
     pub fn revision(&self) -> Revision {
@@ -40,7 +38,13 @@ impl Listing {
 
     /// Sorted.
     pub fn lines(&self) -> impl Iterator<Item = &str> {
-        self.lines.all()
+        self.lines.iter()
+    }
+
+    /// The first `lines_max` of [`Self::starting_with`]. Where those are all, none is copied.
+    pub fn keys(&self, start: &str, after: &str, lines_max: usize) -> Keys {
+        let found = self.starting_with(start, after).take(lines_max);
+        if found.len() == self.lines.len() { self.lines.clone() } else { found.collect() }
     }
 
     /// Those that are greater than `after`, where that is not empty; sorted. Costs what it returns, and
@@ -50,26 +54,27 @@ impl Listing {
         start: &str,
         after: &str,
     ) -> impl ExactSizeIterator<Item = &'l str> + use<'l> {
-        let mut found = self.lines.spans.as_slice();
+        let mut found = 0..self.lines.len();
         // What is empty is not compared with: its address is none, for which the `memcmp` of AVX-512
         // is many times slower.
         if !after.is_empty() {
-            found = self.lines.parted(found, |line| line <= after).1;
+            found.start = self.first_not(found.clone(), |line| line <= after);
         }
         if !start.is_empty() {
-            found = self.lines.parted(found, |line| line < start).1;
-            found = self.lines.parted(found, |line| line.starts_with(start)).0;
+            found.start = self.first_not(found.clone(), |line| line < start);
+            found.end = self.first_not(found.clone(), |line| line.starts_with(start));
         }
-        found.iter().map(|span| self.lines.at(span))
+        self.lines.within(found)
     }
 
     pub fn contains(&self, line: &str) -> bool {
-        self.lines.spans.binary_search_by(|span| self.lines.at(span).cmp(line)).is_ok()
+        let number = self.first_not(0..self.lines.len(), |other| other < line);
+        number < self.lines.len() && self.lines.at(number) == line
     }
 
     /// What it takes in memory.
     pub fn bytes(&self) -> usize {
-        self.lines.text.len() + self.records.len() * (size_of::<Record>() + size_of::<Span>())
+        self.lines.bytes() + self.records.len() * size_of::<Record>()
     }
 
     /// Begins the listing of the same directory at a later point.
@@ -79,10 +84,23 @@ impl Listing {
             known: self,
             ahead: &self.records,
             is_kept: vec![false; known],
-            added: Lines::EMPTY,
+            added: KeysBuilder::with_capacity(0, 0),
             records: Vec::with_capacity(known + known / 16),
             newest: Revision::ABSENT,
         }
+    }
+
+    /// As `slice::partition_point`, of the lines with these numbers.
+    fn first_not(&self, mut numbers: Range<usize>, is_before: impl Fn(&str) -> bool) -> usize {
+        while !numbers.is_empty() {
+            let middle = numbers.start.midpoint(numbers.end);
+            if is_before(self.lines.at(middle)) {
+                numbers.start = middle + 1;
+            } else {
+                numbers.end = middle;
+            }
+        }
+        numbers.start
     }
 }
 
@@ -94,7 +112,7 @@ pub struct Successor<'k> {
     /// For each of its lines.
     is_kept: Vec<bool>,
     /// Of records that were written since, in the store's order.
-    added: Lines,
+    added: KeysBuilder,
     /// Their lines are counted through the known ones, and on through `added`.
     records: Vec<Record>,
     newest: Revision,
@@ -105,7 +123,7 @@ impl Successor<'_> {
     /// was written since the known listing.
     ///
     /// # Errors
-    /// Those of `line`, and where the lines take more than 4 GiB.
+    /// Those of `line`, and where there are more than 2³² lines.
     pub fn push(
         &mut self,
         key: &StoredKey,
@@ -126,7 +144,7 @@ impl Successor<'_> {
             *is_kept = true;
             known.line
         } else {
-            narrow(self.is_kept.len() + self.added.push(&line()?)? as usize)?
+            narrow(self.is_kept.len() + self.added.push(&line()?))?
         };
         self.records.push(Record { key, line });
         self.newest = self.newest.max(revision);
@@ -136,25 +154,25 @@ impl Successor<'_> {
     /// `revision` is the directory's, at the point at which its records were shown.
     ///
     /// # Errors
-    /// Where the lines take more than 4 GiB.
+    /// Where there are more than 2³² lines.
     pub fn finish(self, revision: Revision) -> Result<Listing, Error> {
         let Self {
             known: Listing { lines: known, .. }, is_kept, added, mut records, newest, ..
         } = self;
-        let mut lines = Lines {
-            text: String::with_capacity(known.text.len() + added.text.len()),
-            spans: Vec::with_capacity(records.len()),
-        };
-        let mut moved_to = vec![0; is_kept.len() + added.spans.len()];
+        let kept = known.iter().zip(&is_kept).filter(|(_, is_kept)| **is_kept);
+        let bytes = kept.map(|(line, _)| line).chain(added.iter()).map(str::len).sum();
+        let mut lines = KeysBuilder::with_capacity(records.len(), bytes);
+        let mut moved_to = vec![0; is_kept.len() + added.iter().len()];
         let mut take = |line: &str, from: usize| {
-            let to = lines.push(line)?;
+            let to = narrow(lines.push(line))?;
             moved_to.get_mut(from).into_iter().for_each(|place| *place = to);
             Ok::<_, Error>(())
         };
-        let mut added: Vec<_> = added.all().zip(is_kept.len()..).collect();
+        let mut added: Vec<_> = added.iter().zip(is_kept.len()..).collect();
         added.sort_unstable();
         let mut added = added.into_iter().peekable();
-        for ((line, from), _) in known.all().zip(0..).zip(is_kept).filter(|(_, is_kept)| *is_kept) {
+        for ((line, from), _) in known.iter().zip(0..).zip(is_kept).filter(|(_, is_kept)| *is_kept)
+        {
             while let Some((added, from)) = added.next_if(|(added, _)| *added < line) {
                 take(added, from)?;
             }
@@ -164,47 +182,8 @@ impl Successor<'_> {
         for record in &mut records {
             record.line = moved_to.get(record.line as usize).copied().unwrap_or_default();
         }
-        lines.text.shrink_to_fit();
         records.shrink_to_fit();
-        Ok(Listing { revision, newest, lines, records })
-    }
-}
-
-/// Many short texts in two allocations.
-struct Lines {
-    text: String,
-    spans: Vec<Span>,
-}
-
-/// Where a line is in [`Lines::text`].
-type Span = Range<u32>;
-
-impl Lines {
-    const EMPTY: Self = Self { text: String::new(), spans: Vec::new() };
-
-    /// Returns how many were there before it.
-    fn push(&mut self, line: &str) -> Result<u32, Error> {
-        let (before, start) = (narrow(self.spans.len())?, narrow(self.text.len())?);
-        self.text.push_str(line);
-        self.spans.push(start..narrow(self.text.len())?);
-        Ok(before)
-    }
-
-    fn all(&self) -> impl Iterator<Item = &str> {
-        self.spans.iter().map(|span| self.at(span))
-    }
-
-    fn at(&self, span: &Span) -> &str {
-        self.text.get(span.start as usize..span.end as usize).unwrap_or_default()
-    }
-
-    /// Of some that are sorted, those before a point, and the others.
-    fn parted<'s>(
-        &self,
-        sorted: &'s [Span],
-        is_before: impl Fn(&str) -> bool,
-    ) -> (&'s [Span], &'s [Span]) {
-        sorted.split_at(sorted.partition_point(|span| is_before(self.at(span))))
+        Ok(Listing { revision, newest, lines: lines.finish(), records })
     }
 }
 

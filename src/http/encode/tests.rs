@@ -1,12 +1,15 @@
 use std::collections::BTreeMap;
+use std::io::{self, IoSlice};
 use std::time::Duration;
 
-use bytes::Bytes;
+use bytes::{Buf as _, Bytes};
 use serde_json::{Map, Value, json};
 
 use super::{Asked, Encoded, outcome};
 use crate::clock::Timestamp;
-use crate::request::{Auth, Body, Error, Lease, Operation, RawBody, Reply, TokenType, WrapInfo};
+use crate::request::{
+    Auth, Body, Error, Keys, Lease, Operation, RawBody, Reply, TokenType, WrapInfo,
+};
 
 fn asked(operation: Operation, path: &str) -> Asked {
     Asked { request_id: "rid".to_owned(), operation, path: path.to_owned() }
@@ -17,8 +20,8 @@ fn data(value: Value) -> Reply {
     Reply { mount_type: "kv".to_owned(), ..Reply::data(data) }
 }
 
-fn text(encoded: &Encoded) -> &str {
-    std::str::from_utf8(&encoded.body).unwrap()
+fn text(encoded: &Encoded) -> String {
+    io::read_to_string(encoded.body.clone().reader()).unwrap()
 }
 
 #[test]
@@ -62,7 +65,7 @@ fn auth_is_written_as_vault_does() {
         let reply = Reply { auth: Some(auth.clone().into()), ..Reply::default() };
         let encoded = outcome(Ok(reply), &asked(Operation::Update, "auth/x/login"));
         assert_eq!(encoded.status, 200);
-        let body: Value = serde_json::from_slice(&encoded.body).unwrap();
+        let body: Value = serde_json::from_str(&text(&encoded)).unwrap();
         assert_eq!(body["data"], Value::Null);
         body["auth"].to_string()
     };
@@ -196,7 +199,7 @@ fn a_status_of_its_own_and_a_404_with_a_body_end_without_a_newline() {
 fn bare_and_raw_bodies_have_no_envelope() {
     let reply = Reply { status: Some(503), ..Reply::bare(&json!({ "sealed": true })).unwrap() };
     let encoded = outcome(Ok(reply), &asked(Operation::Read, "sys/health"));
-    assert_eq!((encoded.status.as_u16(), text(&encoded)), (503, "{\"sealed\":true}\n"));
+    assert_eq!((encoded.status.as_u16(), &*text(&encoded)), (503, "{\"sealed\":true}\n"));
 
     let raw = RawBody { content_type: "text/plain".to_owned(), bytes: Bytes::from_static(b"x") };
     let reply = Reply {
@@ -205,7 +208,7 @@ fn bare_and_raw_bodies_have_no_envelope() {
         ..Reply::default()
     };
     let encoded = outcome(Ok(reply), &asked(Operation::Read, "a"));
-    assert_eq!((encoded.status.as_u16(), text(&encoded)), (200, "x"));
+    assert_eq!((encoded.status.as_u16(), &*text(&encoded)), (200, "x"));
     assert_eq!(encoded.headers["content-type"], "text/plain");
     assert_eq!(encoded.headers["etag"], "1");
 }
@@ -265,4 +268,21 @@ fn a_standby_does_not_read_a_listing_that_has_keys() {
         Reply { body: Body::Forwarded([&written[..], b" "].concat().into()), ..data(json!({})) };
     let passed = outcome(Ok(reply), &asked(Operation::List, "kv/"));
     assert!(text(&passed).contains(r#""data":{"keys":["a"]} ,"#), "{}", text(&passed));
+}
+
+#[test]
+fn long_data_that_is_json_already_is_answered_alike_and_from_where_it_lies() {
+    let names: Vec<_> = (0..3000).map(|number| format!("name-{number}")).collect();
+    let keys = Keys::from_iter(&names);
+    for (path, is_shared) in [("kv/", true), ("sys/policy", false)] {
+        let asked = asked(Operation::List, path);
+        let wanted = outcome(Ok(data(json!({ "keys": names })).warn("careful")), &asked);
+        for body in [Body::Keys(keys.clone()), Body::Forwarded(keys.to_json())] {
+            let got = outcome(Ok(Reply { body, ..data(json!({})) }.warn("careful")), &asked);
+            assert_eq!((got.status, text(&got)), (wanted.status, text(&wanted)), "{path}");
+            let mut slices = [IoSlice::new(&[]); 3];
+            got.body.chunks_vectored(&mut slices);
+            assert_eq!(slices[1].as_ptr() == keys.to_json().as_ptr(), is_shared, "{path}");
+        }
+    }
 }

@@ -1,5 +1,6 @@
 use std::time::Duration;
 
+use bytes::Bytes;
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _, duplex};
 
 use super::{Activity, Deadline, Watched};
@@ -77,10 +78,10 @@ fn a_byte_that_is_taken_gives_more_time_and_one_more_answer_does_not() {
     let (activity, second) = (Activity::new(), Duration::from_secs(1));
     activity.multiplexed();
     let deadline = || activity.write_deadline(IDLE);
-    let mut first = activity.begin().unsent("ab".into());
+    let mut first = activity.begin().unsent(Bytes::from("ab").into());
     activity.state().unsent_since -= second;
     let before = deadline().unwrap();
-    let other = activity.begin().unsent("c".into());
+    let other = activity.begin().unsent(Bytes::from("c").into());
     assert_eq!(deadline(), Some(before));
     bytes::Buf::advance(&mut first, 1);
     assert!(deadline() >= Some(before + second));

@@ -27,17 +27,6 @@ proptest! {
     }
 
     #[test]
-    fn keys_are_written_as_serde_writes_their_names(
-        names in prop::collection::vec(prop_oneof![8 => "[a-zä/]{0,9}", 1 => "[\\x00-\\x7f]{1,9}"], 0..6),
-    ) {
-        let (keys, data) = (Keys::from_iter(&names), serde_json::json!({ "keys": names }));
-        let json = String::from_utf8(of_keys(&keys)).unwrap();
-        prop_assert_eq!(&json, &data.to_string());
-        prop_assert!(json.contains('\\') || json.len() <= room_for_keys(&keys));
-        prop_assert_eq!(Value::Object(keys.to_data()), data);
-    }
-
-    #[test]
     fn what_needs_no_escape_fits_into_its_room(value in values()) {
         let json = of_value(&value);
         prop_assert!(json.contains(&b'\\') || json.len() <= room_for_value(&value));
@@ -51,4 +40,10 @@ fn each_character_is_escaped_as_serde_does_in_names_and_values() {
         let members = Params::from_iter([(text.clone(), text.into())]);
         assert_eq!(of_object(&members), serde_json::to_vec(&members).unwrap(), "{character:?}");
     }
+}
+
+#[test]
+fn escapes_are_counted_however_many_follow_each_other() {
+    assert_eq!(count_escapes(&"\"\\\n".repeat(1000)), 3000);
+    assert_eq!(count_escapes(&"aä ".repeat(1000)), 0);
 }

@@ -127,7 +127,7 @@ fn listings_that_nobody_asks_for_go_after_some_sweeps_but_for_a_few() {
 fn long_names_of_empty_directories_count_against_the_bound() {
     let cache = RecordCache::default();
     for letter in ["a", "b", "c"] {
-        cache.insert_listing(0, &letter.repeat(NAMES_BYTES_MAX / 3), Arc::new(Listing::EMPTY));
+        cache.insert_listing(0, &letter.repeat(NAMES_BYTES_MAX / 3), Arc::new(Listing::empty()));
     }
     assert_eq!(cache.lock().by_directory.len(), 2);
 }

@@ -25,7 +25,7 @@ fn after(known: &Listing, records: &Records) -> (Listing, usize) {
 /// At revision 1.
 pub(in crate::txn) fn listing_of(lines: &[&str]) -> Listing {
     let records = (0..).zip(lines.iter().map(|line| (1, (*line).to_owned())));
-    after(&Listing::EMPTY, &records.collect()).0
+    after(&Listing::empty(), &records.collect()).0
 }
 
 #[test]
@@ -38,7 +38,25 @@ fn lines_are_found_by_how_they_begin() {
     assert_eq!(found(""), ["a", "ab", "b", "b/", "ba", "c", "ä"]);
     assert_eq!(listing.starting_with("b", "b").collect::<Vec<_>>(), ["b/", "ba"]);
     assert!(listing.lines().all(|line| listing.contains(line)));
-    assert!(!listing.contains("") && !listing.contains("aa") && !Listing::EMPTY.contains(""));
+    assert!(!listing.contains("") && !listing.contains("aa") && !Listing::empty().contains(""));
+}
+
+#[test]
+fn all_lines_are_a_reply_without_a_copy_and_some_are_those_alone() {
+    let listing = listing_of(&["b", "a", "c"]);
+    let first = listing.lines().next().unwrap().as_ptr();
+    assert!(listing.keys("", "", usize::MAX).to_json().as_ptr_range().contains(&first));
+    assert_eq!(listing.keys("", "", 3).to_json(), r#"{"keys":["a","b","c"]}"#);
+    assert_eq!(listing.keys("", "", 2).to_json(), r#"{"keys":["a","b"]}"#);
+    assert_eq!(listing.keys("", "a", 3).to_json(), r#"{"keys":["b","c"]}"#);
+    assert_eq!(listing.keys("b", "", 3).to_json(), r#"{"keys":["b"]}"#);
+}
+
+#[test]
+fn a_listing_has_no_room_for_lines_that_are_gone() {
+    let many = listing_of(&["a long name of a secret"; 1000]);
+    let one = Records::from([(0, (1, String::new()))]);
+    assert_eq!(after(&many, &one).0.bytes(), listing_of(&["a long name of a secret"]).bytes());
 }
 
 proptest! {
@@ -50,7 +68,7 @@ proptest! {
             1..8,
         ),
     ) {
-        let (mut known, mut records, mut revision) = (Listing::EMPTY, Records::new(), 0);
+        let (mut known, mut records, mut revision) = (Listing::empty(), Records::new(), 0);
         for changes in rounds {
             let listed_at = revision;
             for (key, line) in changes {

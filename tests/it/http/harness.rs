@@ -50,6 +50,7 @@ impl Handler for Echo {
         Box::pin(async move {
             let outcome = match request.path.as_str() {
                 "empty" => Ok(Reply::default()),
+                "names" => Ok(Reply::keys(names(&request.params["count"]))),
                 "denied" => Err(Error::Denied),
                 "panic" => panic!("on purpose"),
                 "unavailable" => Err(Error::Unavailable("no leader".to_owned())),
@@ -81,6 +82,13 @@ impl Handler for Echo {
             answer
         })
     }
+}
+
+/// What `names` answers, of 100 bytes each. `count` is a text, as all of a query.
+pub(super) fn names(count: &Value) -> Vec<String> {
+    (0..count.as_str().unwrap().parse::<usize>().unwrap())
+        .map(|number| format!("{number:0100}"))
+        .collect()
 }
 
 async fn received(upload: Option<Upload>) -> Result<Reply, Error> {

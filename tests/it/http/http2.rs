@@ -7,10 +7,11 @@ use http_body_util::{BodyExt as _, Full};
 use hyper::client::conn::http2::{self, SendRequest};
 use hyper::{Request, Response};
 use hyper_util::rt::{TokioExecutor, TokioIo};
+use serde_json::{Value, json};
 use tokio::net::TcpStream;
 use tokio::task::JoinHandle;
 
-use super::harness::Server;
+use super::harness::{Server, names};
 
 type Sender = SendRequest<Full<Bytes>>;
 
@@ -48,6 +49,29 @@ async fn requests_share_a_connection() {
     server.gate.add_permits(1);
     assert_eq!(slow.await.unwrap().status(), 200);
     assert_eq!(server.events.recv().await, Some("begun"));
+}
+
+#[tokio::test]
+async fn an_answer_in_pieces_arrives_whole_by_either_version_and_whatever_the_window() {
+    let server = Server::start(|_| {}).await;
+    // A window that ends within the first piece; more than a socket takes at once.
+    for (window, count) in [(50, "100"), (1 << 20, "50000")] {
+        let path = format!("/v1/names?count={count}");
+        let wanted = json!({ "keys": names(&count.into()) });
+        assert!(server.get(&path).await.told() == wanted);
+        let stream = TcpStream::connect(server.address()).await.unwrap();
+        stream.set_nodelay(true).unwrap();
+        let mut builder = http2::Builder::new(TokioExecutor::new());
+        let opening = builder.initial_stream_window_size(window).handshake(TokioIo::new(stream));
+        let (mut sender, connection) = opening.await.unwrap();
+        let asking =
+            async { text(sender.send_request(request("GET", &path, "")).await.unwrap()).await };
+        let answer = tokio::select! {
+            answer = asking => serde_json::from_str::<Value>(&answer).unwrap(),
+            ended = connection => panic!("{ended:?}"),
+        };
+        assert!(answer["data"] == wanted);
+    }
 }
 
 #[tokio::test]
