@@ -19,7 +19,6 @@ pub(super) struct Asked {
 }
 
 /// Status, headers and body, before the listener adds what every answer has.
-#[derive(Debug)]
 pub(super) struct Encoded {
     pub(super) status: StatusCode,
     pub(super) headers: HeaderMap,

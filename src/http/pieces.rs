@@ -5,7 +5,9 @@ use std::io::IoSlice;
 use bytes::{Buf, Bytes};
 
 /// One frame for hyper: of several, it would write what follows a long one by itself.
-#[derive(Clone, Debug, Default)]
+///
+/// It has no `Debug`: it is the plaintext of an answer.
+#[derive(Clone, Default)]
 pub(super) struct Pieces {
     /// Empty only where nothing follows.
     next: Bytes,
