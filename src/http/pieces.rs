@@ -1,4 +1,4 @@
-//! A body whose middle lies elsewhere, written by one system call.
+//! A body whose middle lies elsewhere, and is not copied to be sent.
 
 use std::io::IoSlice;
 

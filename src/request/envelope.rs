@@ -17,6 +17,7 @@ pub fn envelope(reply: &Reply, request_id: &str) -> Vec<u8> {
 pub fn envelope_around(reply: &Reply, request_id: &str) -> (Vec<u8>, Option<(usize, Bytes)>) {
     match written(reply) {
         Some(data) if data.len() > COPIED_BYTES_MAX => {
+            // Without any data, the place where it ends is where it belongs.
             let (text, place) = write(reply, request_id, Some(&Bytes::new()));
             (text, Some((place, data)))
         }
@@ -139,7 +140,8 @@ impl<'t> Object<'t> {
 
 const NULL: Option<bool> = None;
 
-/// To copy and wipe so much costs about what two more pieces do.
+/// Less is cheap to copy, and then does not keep the buffer in which it came from the active node
+/// until a client has taken it.
 const COPIED_BYTES_MAX: usize = 8 << 10;
 
 const ENVELOPE_BYTES: usize = 320;
