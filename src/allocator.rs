@@ -3,12 +3,15 @@
 //! `mimalloc` has a heap for each thread, which learns of what other threads have freed only as it
 //! allocates: after a load a node would keep all of it, until the next one.
 
+mod free_blocks;
 mod stack;
 
 pub use stack::wipe_stack;
 
 use std::cell::Cell;
+use std::convert::Infallible;
 use std::sync::atomic::{AtomicU64, Ordering};
+use std::time::Duration;
 
 use mimalloc as _;
 
@@ -50,12 +53,32 @@ pub fn trim() {
 
 /// Of this thread's heap and stack. Takes up to milliseconds, once after each [`ask_to_collect`].
 pub fn collect() {
-    let asked = ASKED.load(Ordering::Relaxed);
-    if DONE.replace(asked) != asked {
-        mi_collect(true);
+    if collect_heap() {
         wipe_stack();
     }
 }
+
+/// For the first thread, which has allocated all that a start needs, and which no runtime wakes. Its stack is left
+/// alone: that has no fixed end, and what lies below may be another's.
+pub async fn keep_collecting() -> Infallible {
+    loop {
+        tokio::time::sleep(LOOK).await;
+        collect_heap();
+    }
+}
+
+/// Whether it was asked for.
+fn collect_heap() -> bool {
+    let asked = ASKED.load(Ordering::Relaxed);
+    let is_asked = DONE.replace(asked) != asked;
+    if is_asked {
+        mi_collect(true);
+        free_blocks::give_back();
+    }
+    is_asked
+}
+
+const LOOK: Duration = Duration::from_secs(5);
 
 /// `mi_option_purge_delay`.
 const PURGE_DELAY: libc::c_int = 15;

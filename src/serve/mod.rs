@@ -87,7 +87,10 @@ async fn run_node(args: &Args, env: &Env, io: &mut Io<'_>) -> Result<(), Failure
             Err(failure) => tracing::error!("{}", failure.message),
         }
     };
-    running.until_signal(&mut signals, &reload, &notify).await?;
+    tokio::select! {
+        ended = running.until_signal(&mut signals, &reload, &notify) => ended?,
+        never = crate::allocator::keep_collecting() => match never {},
+    }
     drop(pid_file);
     Ok(())
 }

@@ -347,6 +347,7 @@ const MAY_CALL_FROM_SEALED: &[&str] = &["barrier", "raft", "record", "store"];
 const MAY_BE_UNSAFE: &[&str] = &[
     "benches/requests/allocated.rs",
     "src/allocator.rs",
+    "src/allocator/free_blocks.rs",
     "src/allocator/global.rs",
     "src/allocator/global/prefetch.rs",
     "src/allocator/global/tests.rs",
