@@ -32,7 +32,7 @@ const LAYERS: &[(&str, &[&str])] = &[
     ("audit_log", &["clock", "crypto", "text"]),
     ("request", &["clock", "proto", "record", "secret"]),
     ("costly", &["request"]),
-    ("store", &["clock", "record", "telemetry", "threads"]),
+    ("store", &["allocator", "clock", "record", "telemetry", "threads"]),
     (
         "http",
         &[

@@ -165,6 +165,16 @@ impl BatchBuilder {
         self.buffer.shrink_to(BUFFER_BYTES_KEPT);
         self.records = 0;
     }
+
+    /// Lets go of the room that large batches have taken.
+    pub(super) fn rest(&mut self) {
+        self.buffer.shrink_to(BUFFER_BYTES_AT_REST);
+    }
+
+    #[cfg(test)]
+    pub(super) fn room_bytes(&self) -> usize {
+        self.buffer.capacity()
+    }
 }
 
 impl BatchHeader {
@@ -341,6 +351,7 @@ pub(super) const VERSION: u32 = 1;
 const SEGMENT_MAGIC: [u8; 8] = *b"STRGRLOG";
 const BATCH_MAGIC: u32 = u32::from_le_bytes(*b"BTCH");
 const BUFFER_BYTES_KEPT: usize = 4 << 20;
+const BUFFER_BYTES_AT_REST: usize = 16 << 10;
 
 const START: u8 = 1;
 const VOTE: u8 = 2;

@@ -298,7 +298,10 @@ impl Core {
                 return false;
             }
             if waited.timed_out() {
+                queue.tail.rest();
                 drop(queue);
+                self.writer().rest();
+                crate::allocator::collect();
                 return self.mark();
             }
             (queue.bytes >= self.options.queue_bytes_max, queue.take())

@@ -1,5 +1,5 @@
 use std::collections::VecDeque;
-use std::num::NonZeroU64;
+use std::num::{NonZeroU32, NonZeroU64};
 
 use bytes::Bytes;
 
@@ -14,10 +14,12 @@ pub(super) struct Tail {
     base: Option<EntryId>,
     /// The index of the first slot.
     first: u64,
-    /// Hundreds of thousands: what they have in common is in `runs`.
-    slots: VecDeque<Option<Place>>,
+    /// Hundreds of thousands: what they have in common is in `runs` and `segments`.
+    slots: VecDeque<Option<Slot>>,
     /// Each goes on until the next begins; every slot is in one.
     runs: Vec<Run>,
+    /// Each from the entry of this index on, until the next begins; every slot that is filled is in one.
+    segments: Vec<(u64, NonZeroU64)>,
     cache: VecDeque<Bytes>,
     cache_bytes: usize,
     cache_bytes_max: usize,
@@ -39,6 +41,14 @@ pub(super) struct Place {
     pub(super) bytes: u32,
 }
 
+/// A [`Place`] in its segment.
+#[derive(Clone, Copy)]
+struct Slot {
+    offset: u32,
+    /// A record has a header.
+    bytes: NonZeroU32,
+}
+
 /// What a read found: entries from memory, or where to read them.
 pub(super) enum Found {
     Cached(Entry),
@@ -52,6 +62,7 @@ impl Tail {
             first: 0,
             slots: VecDeque::new(),
             runs: Vec::new(),
+            segments: Vec::new(),
             cache: VecDeque::new(),
             cache_bytes: 0,
             cache_bytes_max,
@@ -95,23 +106,25 @@ impl Tail {
         if self.in_run(id.index) != Some((id, serial)) {
             self.runs.push(Run { first: id, serial });
         }
-        self.slots.push_back(place);
+        let slot = place.and_then(|place| self.slot_at(id.index, place));
+        self.slots.push_back(slot);
         self.cache_bytes += payload.len();
         self.cache.push_back(payload);
         self.evict();
         serial
     }
 
-    /// Says where the entry is, once it is on disk; `false` where it was truncated or purged.
+    /// Says where the entry is, once it is on disk; `false` where it was truncated or purged. Those of an earlier
+    /// segment have been placed.
     pub(super) fn place(&mut self, index: u64, serial: u64, place: Place) -> bool {
         let at = index.checked_sub(self.first).and_then(|at| usize::try_from(at).ok());
         let at = at.filter(|_| self.in_run(index).is_some_and(|(_, own)| own == serial));
-        let slot = at.and_then(|at| self.slots.get_mut(at));
-        let found = slot.is_some();
-        if let Some(slot) = slot {
-            *slot = Some(place);
+        let Some(at) = at.filter(|at| *at < self.slots.len()) else { return false };
+        let placed = self.slot_at(index, place);
+        if let Some(slot) = self.slots.get_mut(at) {
+            *slot = placed;
         }
-        found
+        true
     }
 
     /// Removes what comes after `index`; everything where it is `None`.
@@ -138,6 +151,7 @@ impl Tail {
             self.first += 1;
         }
         self.runs.drain(..self.run_of(self.first).unwrap_or_default());
+        self.segments.drain(..self.segment_of(self.first).unwrap_or_default());
         self.base = Some(upto);
     }
 
@@ -152,7 +166,7 @@ impl Tail {
                 let cached = (skipped + at).checked_sub(uncached).and_then(|at| self.cache.get(at));
                 match cached {
                     Some(payload) => Some(Found::Cached(Entry { id, payload: payload.clone() })),
-                    None => slot.map(|place| Found::Stored(id, place)),
+                    None => Some(Found::Stored(id, self.place_of(index, (*slot)?)?)),
                 }
             },
         )
@@ -160,7 +174,18 @@ impl Tail {
 
     /// Forgets the oldest payloads beyond the bound, but none that is not on disk.
     pub(super) fn evict(&mut self) {
-        while self.cache_bytes > self.cache_bytes_max {
+        self.evict_beyond(self.cache_bytes_max);
+    }
+
+    /// Lets go of what only a load needs: without one, members and `apply` soon have all entries.
+    pub(super) fn rest(&mut self) {
+        self.evict_beyond(self.cache_bytes_max.min(CACHE_BYTES_AT_REST));
+        shrink(&mut self.cache);
+        shrink(&mut self.slots);
+    }
+
+    fn evict_beyond(&mut self, bytes_max: usize) {
+        while self.cache_bytes > bytes_max {
             let oldest = self.slots.len() - self.cache.len();
             if self.slots.get(oldest).is_none_or(Option::is_none) {
                 return;
@@ -173,6 +198,28 @@ impl Tail {
         if let Some(payload) = self.cache.pop_front() {
             self.cache_bytes -= payload.len();
         }
+    }
+
+    /// Notes its segment.
+    fn slot_at(&mut self, index: u64, place: Place) -> Option<Slot> {
+        if self.segment(index) != Some(place.segment) {
+            // Those are of entries that were truncated.
+            self.segments.retain(|(first, _)| *first < index);
+            self.segments.push((index, place.segment));
+        }
+        Some(Slot { offset: place.offset, bytes: NonZeroU32::new(place.bytes)? })
+    }
+
+    fn place_of(&self, index: u64, slot: Slot) -> Option<Place> {
+        Some(Place { segment: self.segment(index)?, offset: slot.offset, bytes: slot.bytes.get() })
+    }
+
+    fn segment(&self, index: u64) -> Option<NonZeroU64> {
+        self.segments.get(self.segment_of(index)?).map(|(_, segment)| *segment)
+    }
+
+    fn segment_of(&self, index: u64) -> Option<usize> {
+        self.segments.partition_point(|(first, _)| *first <= index).checked_sub(1)
     }
 
     fn run_of(&self, index: u64) -> Option<usize> {
@@ -190,6 +237,16 @@ impl Tail {
         self.first + self.slots.len() as u64
     }
 }
+
+/// A ring goes through all of its room in time. A quarter stays free, so that the next entry does not double it.
+fn shrink<T>(ring: &mut VecDeque<T>) {
+    if ring.capacity() / 2 > ring.len() {
+        ring.shrink_to(ring.len() + ring.len() / 4);
+    }
+}
+
+/// The newest entries are asked for after an election.
+const CACHE_BYTES_AT_REST: usize = 64 << 10;
 
 #[cfg(test)]
 mod tests;

@@ -98,6 +98,21 @@ fn it_is_known_whether_a_read_would_ask_the_disk() {
 }
 
 #[test]
+fn a_log_at_rest_lets_go_of_memory_and_reads_its_entries_from_the_disk() {
+    let options = Options { segment_bytes: 256 << 10, ..Options::default() };
+    let core = Arc::new(Core::open(Arc::new(Model::default()), &folder(), options).unwrap());
+    let log = SegmentLog(Arc::new(Threads { core, running: Mutex::new(Vec::new()) }));
+    let entries: Vec<Entry> = (0..6).map(|index| entry(index, 50_000)).collect();
+    append(&log, entries.clone());
+    assert!(log.is_cached(0) && log.0.core.writer().room_bytes() > 200_000);
+    // Nothing comes.
+    assert!(log.0.core.step());
+    assert_eq!([4, 5].map(|index| log.is_cached(index)), [false, true]);
+    assert!(log.0.core.writer().room_bytes() < 20_000);
+    assert_eq!(log.read(0..6, usize::MAX).unwrap(), entries);
+}
+
+#[test]
 fn vote_and_committed_survive_reopening_and_rotation() {
     let model = Model::default();
     let log = open(&model).unwrap();

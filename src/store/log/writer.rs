@@ -149,6 +149,16 @@ impl Writer {
         Ok(())
     }
 
+    /// Lets go of the room that large batches have taken.
+    pub(super) fn rest(&mut self) {
+        self.batch.rest();
+    }
+
+    #[cfg(test)]
+    pub(super) fn room_bytes(&self) -> usize {
+        self.batch.room_bytes()
+    }
+
     fn write_all(
         &mut self,
         commands: &mut VecDeque<Command>,

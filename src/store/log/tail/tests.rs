@@ -68,7 +68,57 @@ fn truncation_and_purge_keep_cache_and_slots_together() {
     assert_eq!(found(&tail, 10), [(10, true)]);
 }
 
+#[test]
+fn at_rest_the_room_of_purged_entries_goes_and_what_is_not_on_disk_stays() {
+    let mut tail = Tail::new(usize::MAX);
+    for index in 1..=100_000 {
+        tail.push(entry(index), (index <= 90_000).then_some(place(0)));
+    }
+    tail.purge(id(80_000));
+    tail.rest();
+    assert_eq!(found(&tail, 90_000)[..2], [(90_000, false), (90_001, true)]);
+    assert_eq!([tail.slots.capacity(), tail.cache.capacity()], [25_000, 12_500]);
+    assert_eq!(size_of::<Option<Slot>>(), 8);
+}
+
 proptest::proptest! {
+    #[test]
+    fn each_entry_is_found_in_the_segment_that_it_was_written_to(
+        steps in proptest::collection::vec((0..9, 0..4_usize), 0..80),
+    ) {
+        let (mut tail, mut kept) = (Tail::new(0), Vec::<(u64, Place)>::new());
+        let (mut segment, mut offset) = (NonZeroU64::MIN, 0);
+        for (step, number) in steps {
+            match (step, kept.get(number).map(|(index, _)| *index)) {
+                (0, Some(index)) => {
+                    tail.truncate_after(Some(index));
+                    kept.truncate(number + 1);
+                }
+                (1, Some(index)) => {
+                    tail.purge(id(index));
+                    kept.drain(..=number);
+                }
+                (2 | 3, _) => segment = segment.saturating_add(1),
+                _ => {
+                    offset += 1;
+                    let index = tail.next().unwrap_or(1);
+                    let place = Place { segment, offset, bytes: offset + 9 };
+                    // As it is read at a start, or as it is written.
+                    let serial = tail.push(entry(index), (number == 0).then_some(place));
+                    assert!(number == 0 || tail.place(index, serial, place));
+                    tail.evict();
+                    kept.push((index, place));
+                    assert!(tail.segments.iter().filter(|(first, _)| *first <= tail.first).count() <= 2);
+                }
+            }
+            let stored = tail.from(tail.first).map(|found| match found {
+                Found::Stored(id, place) => (id.index, place),
+                Found::Cached(_) => panic!("there is no cache"),
+            });
+            assert_eq!(stored.collect::<Vec<_>>(), kept);
+        }
+    }
+
     #[test]
     fn each_entry_keeps_its_leader_and_its_serial(
         steps in proptest::collection::vec((0..6, 0..3_u64), 0..60),
