@@ -9,6 +9,7 @@ use std::collections::BTreeMap;
 use std::panic::AssertUnwindSafe;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::time::Duration;
 
 use futures_util::stream::{self, BoxStream};
 use futures_util::{FutureExt as _, Stream, StreamExt as _};
@@ -16,6 +17,7 @@ use prost::Message as _;
 use tokio::runtime::Handle;
 use tokio::sync::{mpsc, oneshot};
 use tokio::task::JoinHandle;
+use tokio::time::sleep;
 use tonic::transport::Channel;
 use tonic::{Status, Streaming};
 
@@ -56,6 +58,17 @@ struct Call {
     requests: Option<mpsc::Sender<TaggedRequest>>,
     last_tag: u64,
     waiting: BTreeMap<u64, oneshot::Sender<TaggedAnswer>>,
+}
+
+impl Call {
+    /// Its buffers go with it, which have grown only if it was ever used. Not while a request waits in it: no other
+    /// could be opened until that has its answer. Tells the last tag, for the next look.
+    fn end_if_unused_since(&mut self, tag: u64) -> u64 {
+        if self.last_tag == tag && tag > 0 && self.waiting.is_empty() {
+            self.requests = None;
+        }
+        self.last_tag
+    }
 }
 
 /// A request that is on its way.
@@ -160,8 +173,24 @@ impl Running {
     async fn run(self, mut client: ForwardClient<Channel>) {
         let (requests, queue) = mpsc::channel(REQUESTS_MAX);
         let Ok(opened) = client.exchange(gathered(queue)).await else { return };
-        let mut answers = opened.into_inner();
         lock(&self.0).requests = Some(requests);
+        tokio::select! {
+            biased;
+            () = self.pass_on(opened.into_inner()) => {}
+            () = self.watch_use() => {}
+        }
+    }
+
+    /// Never returns.
+    async fn watch_use(&self) {
+        let mut tag = 0;
+        loop {
+            sleep(UNUSED_FOR).await;
+            tag = lock(&self.0).end_if_unused_since(tag);
+        }
+    }
+
+    async fn pass_on(&self, mut answers: Streaming<TaggedAnswer>) {
         while let Ok(Some(answer)) = answers.message().await {
             let mut call = lock(&self.0);
             // Both ends keep a buffer as large as the largest message was, for as long as the call is
@@ -247,6 +276,9 @@ fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
     mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
+/// Then an exchange ends, or after up to twice as long.
+const UNUSED_FOR: Duration = Duration::from_secs(10);
+
 /// That wait for an answer in one exchange.
 pub(super) const REQUESTS_MAX: usize = 1024;
 
@@ -264,3 +296,28 @@ pub(super) const LONG_BYTES_MAX: usize = 256 << 10;
 
 /// Of an answer after which an exchange stays open.
 pub(super) const KEPT_BYTES_MAX: usize = 1 << 20;
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn an_exchange_stays_open_while_a_request_comes_between_any_two_looks() {
+        let (mut call, mut tag) =
+            (Call { requests: Some(mpsc::channel(1).0), ..Call::default() }, 0);
+        let open = [0, 3, 1, 0].map(|requests| {
+            call.last_tag += requests;
+            tag = call.end_if_unused_since(tag);
+            call.requests.is_some()
+        });
+        assert_eq!(open, [true, true, true, false]);
+    }
+
+    #[test]
+    fn an_exchange_stays_open_while_a_request_waits_in_it() {
+        let waiting = BTreeMap::from([(1, oneshot::channel().0)]);
+        let mut call = Call { requests: Some(mpsc::channel(1).0), last_tag: 1, waiting };
+        call.end_if_unused_since(1);
+        assert!(call.requests.is_some());
+    }
+}

@@ -281,3 +281,25 @@ async fn after_a_long_answer_an_exchange_answers_those_that_wait_and_makes_room_
     };
     within(reopens, "a new exchange").await;
 }
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 1)]
+async fn an_exchange_that_nobody_uses_ends_and_the_next_request_opens_another() {
+    let world = World::of(&["a", "b"], Options::default()).await;
+    open_exchange(&world, "b", "a").await;
+    ask(&world, "b", "a", "kv/x").await.unwrap();
+    let waiting = || world.node("b").cluster.exchanges.waiting(Way::short(world.id("a")));
+    let ends = async {
+        // It takes many seconds, in which other tests want the processors.
+        let mut looks = tokio::time::interval(DEADLINE / 300);
+        while waiting().is_some() {
+            looks.tick().await;
+        }
+    };
+    within(ends, "its end").await;
+    let reopens = async {
+        while waiting().is_none() {
+            ask(&world, "b", "a", "kv/x").await.unwrap();
+        }
+    };
+    within(reopens, "a new exchange").await;
+}
