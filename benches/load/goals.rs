@@ -10,8 +10,7 @@ use crate::verdicts::{Beside, Bound, Judged};
 
 /// The loads as usual, each with a verdict on its goals.
 pub(crate) async fn measure(targets: &[Target], options: &Options, report: &mut Report) {
-    let idle = targets[0].anonymous_kibibytes().map(table::megabytes);
-    report.verdicts.add("idle", Judged::once("RssAnon, MB", IDLE, idle));
+    report.verdicts.add("idle", of_idle(targets[0].anonymous_kibibytes()));
     table::head(targets);
     for work in &options.works {
         for clients in CLIENTS {
@@ -75,6 +74,11 @@ pub(crate) fn of_growth(filled: &Measured, small: &Measured) -> Judged {
     Judged::ratio(what, GROWN, |all| all.rate, filled, Beside::Own(small))
 }
 
+/// RssAnon of our node that has most.
+pub(crate) fn of_idle(kibibytes: Option<u64>) -> Judged {
+    Judged::once("RssAnon, MB", IDLE, kibibytes.map(table::megabytes))
+}
+
 /// RssAnon of our node that has most and of OpenBao's, both filled to `size` and rested.
 pub(crate) fn of_memory(
     growth: &Growth,
@@ -127,7 +131,7 @@ const OTHERS: [&str; 6] =
 /// Of any work: times its cost at the active node.
 const STANDBY: Bound = Bound::AtMost(1.5);
 
-/// MB of RssAnon, before any load.
+/// MB of RssAnon, before any load and at rest after one.
 const IDLE: Bound = Bound::AtMost(30.0);
 
 /// Times OpenBao's RssAnon, from [`MANY_SECRETS`] on.

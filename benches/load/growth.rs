@@ -104,10 +104,11 @@ async fn grow(target: &mut Target, kind: &Kind, from: usize, to: usize) {
 }
 
 /// What the loads have left in memory, once caches have had time to let go of it.
-pub(crate) async fn rest(targets: &[Target]) {
+pub(crate) async fn rest(targets: &[Target], report: &mut Report) {
     tokio::time::sleep(2 * REST).await;
     println!("\nAfter a rest of {:.0?}:", 2 * REST);
     targets.iter().for_each(Target::print_memory);
+    report.verdicts.add("idle after these loads", goals::of_idle(targets[0].anonymous_kibibytes()));
 }
 
 /// From the start of three nodes that were killed until a secret is read.

@@ -22,7 +22,7 @@
 //!   `peers=etcd,nginx` all but those of size, which `growth` judges. Without its peer a goal is not met.
 //! * `growth=secrets:1000,10000,100000`: the same at each of these sizes; also `leases`, `mounts`,
 //!   `policies`. `figure=growth.svg` draws it. A second cluster of ours, `small`, stays at the first size:
-//!   the ratio to that is what growth costs. At the last size all nodes rest, and are then killed and started again.
+//!   the ratio to that is what growth costs. At the last size all nodes rest, ours are judged as idle, and all are killed and started again.
 //!   `bao_max=100000`: OpenBao, which takes long to fill, is left out beyond that size.
 //! * `folder=...`: for data; give one on the disk that counts.
 //!

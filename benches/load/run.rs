@@ -30,12 +30,13 @@ pub(crate) async fn run(options: &Options) -> Report {
         }
         report.end_table(options);
     }
-    println!("{}\n{}", report.verdicts, before.until_now(options));
+    println!("\n{}", before.until_now(options));
     targets.iter().for_each(Target::print_memory);
     if options.growth.is_some() {
-        growth::rest(&targets).await;
+        growth::rest(&targets, &mut report).await;
         growth::restart(&mut targets).await;
     }
+    print!("{}", report.verdicts);
     if let Some(Target::Vault(own, _)) = targets.first_mut() {
         own.nodes.iter_mut().for_each(Node::stop);
     }

@@ -143,6 +143,12 @@ fn standby_and_growth_are_judged_by_their_own_cluster() {
 }
 
 #[test]
+fn an_idle_node_may_have_thirty_million_bytes() {
+    let judged = [Some(29_000), Some(29_900), None].map(|idle| goals::of_idle(idle).verdict());
+    assert_eq!(judged, [Verdict::Met, Verdict::Missed, Verdict::NotMeasured]);
+}
+
+#[test]
 fn memory_is_judged_from_a_million_secrets_on() {
     let judge = |of: &str, size, bao| {
         let growth = parse(&format!("growth={of}:1")).unwrap().growth.unwrap();
