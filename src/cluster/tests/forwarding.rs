@@ -253,9 +253,24 @@ async fn long_requests_share_exchanges_of_their_own_but_for_the_longest() {
             _ = waits => panic!("nobody answers them"),
         }
     }
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 1)]
+async fn sealing_either_end_ends_the_exchanges_of_long_requests() {
+    let world = World::of(&["a", "b"], Options::default()).await;
     for sealed in ["a", "b"] {
         open_long_ways(&world).await;
-        world.node(sealed).cluster.close_forwarding();
+        // An exchange in which none waits would also end by itself.
+        let asked = listing("wait");
+        let waits = join_all((0..LONG_WAYS).map(|_| send(&world, "b", "a", &asked)));
+        let seals = async {
+            long_ways_have(&world, Some(1)).await;
+            world.node(sealed).cluster.close_forwarding();
+        };
+        let (answers, ()) = tokio::join!(waits, seals);
+        for answer in answers {
+            assert!(matches!(answer, Err(ForwardError::Unknown(why)) if why.contains("has ended")));
+        }
         long_ways_have(&world, None).await;
     }
 }
