@@ -67,6 +67,12 @@ pub async fn keep_collecting() -> Infallible {
     }
 }
 
+/// Whether this thread has ever been asked to collect, and done it.
+#[cfg(test)]
+pub(crate) fn has_collected() -> bool {
+    DONE.get() > 0
+}
+
 /// Whether it was asked for.
 fn collect_heap() -> bool {
     let asked = ASKED.load(Ordering::Relaxed);

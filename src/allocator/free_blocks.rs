@@ -16,11 +16,8 @@ pub(super) fn give_back() {
     let mut free: Counts = [0; _];
     // SAFETY: the heap is this thread's, and `count` is given the `Counts` that it wants.
     unsafe { mi_heap_visit_blocks(mi_heap_get_default(), false, count, (&raw mut free).cast()) };
-    let sizes = free.into_iter().enumerate().rev();
-    let sizes = sizes.flat_map(|(kibibytes, count)| std::iter::repeat_n(kibibytes << 10, count));
-    let sizes = sizes.take_while(|bytes| *bytes >= 2 * page_bytes).take(BLOCKS_MAX);
     // All at once, or one block would come again and again.
-    let blocks: Vec<_> = sizes.map(|bytes| (mi_malloc(bytes), bytes)).collect();
+    let blocks: Vec<_> = sizes(free, page_bytes).map(|bytes| (mi_malloc(bytes), bytes)).collect();
     for (block, bytes) in blocks.into_iter().filter(|(block, _)| !block.is_null()) {
         // The first page would be back at once: a free block begins with the address of the next.
         let first = (block.addr() + 1).next_multiple_of(page_bytes);
@@ -31,6 +28,13 @@ pub(super) fn give_back() {
             mi_free(block);
         }
     }
+}
+
+/// Bytes of each block to ask for. One of less than two pages may have no whole page to drop.
+fn sizes(free: Counts, page_bytes: usize) -> impl Iterator<Item = usize> {
+    let sizes = free.into_iter().enumerate().rev();
+    let sizes = sizes.flat_map(|(kibibytes, count)| std::iter::repeat_n(kibibytes << 10, count));
+    sizes.take_while(move |bytes| *bytes >= 2 * page_bytes).take(BLOCKS_MAX)
 }
 
 /// Of free blocks, by their size in KiB.
@@ -122,6 +126,22 @@ mod tests {
                 }
             }
         }
+    }
+
+    #[test]
+    fn blocks_of_less_than_two_pages_stay() {
+        let mut free: Counts = [0; _];
+        (free[7], free[8], free[64]) = (1, 2, 1);
+        assert_eq!(Vec::from_iter(sizes(free, 4 << 10)), [64 << 10, 8 << 10, 8 << 10]);
+        assert_eq!(sizes(free, 64 << 10).count(), 0);
+    }
+
+    #[test]
+    fn of_too_many_blocks_the_smallest_stay() {
+        let mut free: Counts = [0; _];
+        (free[8], free[64]) = (1 << 20, BLOCKS_MAX - 1);
+        let smallest: Vec<_> = sizes(free, 4 << 10).skip(BLOCKS_MAX - 2).take(3).collect();
+        assert_eq!(smallest, [64 << 10, 8 << 10]);
     }
 
     fn is_in_memory(page: usize) -> bool {

@@ -21,6 +21,24 @@ fn a_thread_that_collects_keeps_nothing_of_calls_that_have_returned() {
     assert_eq!(canaries(lowest), 0);
 }
 
+#[tokio::test]
+async fn the_first_thread_collects_each_time_it_was_asked_to() {
+    let asks = async {
+        let mut looks = tokio::time::interval(LOOK / 50);
+        for _ in 0..2 {
+            let before = DONE.get();
+            ask_to_collect();
+            while DONE.get() == before {
+                looks.tick().await;
+            }
+        }
+    };
+    tokio::select! {
+        never = keep_collecting() => match never {},
+        asked = tokio::time::timeout(12 * LOOK, asks) => asked.unwrap(),
+    }
+}
+
 #[test]
 fn a_thread_that_ends_leaves_nothing_on_its_stack() {
     let (tell, told) = mpsc::channel();

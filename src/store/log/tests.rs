@@ -105,8 +105,11 @@ fn a_log_at_rest_lets_go_of_memory_and_reads_its_entries_from_the_disk() {
     let entries: Vec<Entry> = (0..6).map(|index| entry(index, 50_000)).collect();
     append(&log, entries.clone());
     assert!(log.is_cached(0) && log.0.core.writer().room_bytes() > 200_000);
+    crate::allocator::ask_to_collect();
+    assert!(!crate::allocator::has_collected());
     // Nothing comes.
     assert!(log.0.core.step());
+    assert!(crate::allocator::has_collected());
     assert_eq!([4, 5].map(|index| log.is_cached(index)), [false, true]);
     assert!(log.0.core.writer().room_bytes() < 20_000);
     assert_eq!(log.read(0..6, usize::MAX).unwrap(), entries);
