@@ -54,6 +54,12 @@ def needs(program):
     return found
 
 
+def needs_feature(name):
+    """Of Cargo.toml, or the test is skipped. The program has them all, unless `tests/run --program` says otherwise."""
+    if name not in os.environ.get("STRONGROOM_FEATURES", name).split(","):
+        raise unittest.SkipTest(f"{STRONGROOM} was not given with the feature `{name}`")
+
+
 def wait_for(what, condition, seconds=START_SECONDS_MAX, every=0.02):
     """Returns what `condition` returns once that is true; it is asked `every` so many seconds."""
     deadline = time.monotonic() + seconds

@@ -8,7 +8,7 @@ import tempfile
 import threading
 
 from cluster import Cluster
-from harness import Case, wait_for
+from harness import Case, needs_feature, wait_for
 
 AUTO = "sys/storage/raft/snapshot-auto"
 
@@ -72,6 +72,8 @@ class Retention(Case):
         return (self.node.read(f"{AUTO}/status/s").json() or {}).get("data") or {}
 
     def change(self, **changes):
+        if self.schedule["storage_type"] == "aws-s3":
+            needs_feature("s3")
         self.schedule.update(changes, interval=self.schedule["interval"] + 1)
         self.expect(self.node.write(f"{AUTO}/config/s", self.schedule), 204)
 

@@ -1,5 +1,6 @@
 """The pages of `deploy/runbooks`, followed to the letter on three real nodes."""
 
+import os
 import re
 import shutil
 import signal
@@ -148,7 +149,8 @@ class Followed(Case):
             SHARE2=self.cluster.shares[1],
             **{f"NODE{number}": node.address for number, node in enumerate(nodes, 1)},
         )
-        folder = harness.pathlib.Path(harness.STRONGROOM).parent
+        folder = tempfile.mkdtemp(dir=self.folder)
+        os.symlink(harness.STRONGROOM, f"{folder}/strongroom")
         env["PATH"] = f"{folder}:{env['PATH']}"
         try:
             done = subprocess.run(

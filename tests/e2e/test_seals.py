@@ -13,7 +13,7 @@ import urllib.request
 
 from aws import Aws
 from cluster import Cluster
-from harness import Case, clean_env, free_port, needs, wait_for
+from harness import Case, clean_env, free_port, needs, needs_feature, wait_for
 
 PIN = "98765432"
 
@@ -74,6 +74,7 @@ class Seals(Case):
 
 class Pkcs11(Seals):
     def setUp(self):
+        needs_feature("pkcs11")
         util, self.tool = needs("softhsm2-util"), needs("pkcs11-tool")
         found = glob.glob("/usr/lib/softhsm/*.so") + glob.glob("/usr/lib/*/softhsm/*.so")
         self.library = next(path for path in found if path.endswith("libsofthsm2.so"))
@@ -264,6 +265,7 @@ def carry(source, target):
 
 class AwsKms(Seals):
     def setUp(self):
+        needs_feature("awskms")
         self.aws = Aws(self.folder)
         self.addCleanup(self.aws.process.kill)
         self.url = self.aws.url
@@ -323,6 +325,7 @@ class AwsKms(Seals):
 
 class Alias(Seals):
     def test_an_alias_that_is_given_to_another_key_is_followed(self):
+        needs_feature("awskms")
         keys = ["arn:old"]
 
         class Kms(http.server.BaseHTTPRequestHandler):

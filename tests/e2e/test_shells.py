@@ -160,6 +160,8 @@ class Completion(DevCase):
         (home / ".bashrc").write_text("alias a=b")
         (home / ".zshrc").write_text("autoload -U +X bashcompinit && bashcompinit\n")
         env = self.env | {"HOME": str(home)}
+        # It is for the name that the program has.
+        name = pathlib.Path(harness.STRONGROOM).name
 
         def run(flag, status=0):
             done = subprocess.run(
@@ -169,13 +171,13 @@ class Completion(DevCase):
             return done.stdout + done.stderr
 
         run("-autocomplete-install")
-        line = f"complete -C {harness.STRONGROOM} strongroom"
+        line = f"complete -C {harness.STRONGROOM} {name}"
         self.assertEqual((home / ".bashrc").read_text(), f"alias a=b\n{line}\n")
         zsh = (home / ".zshrc").read_text()
         self.assertEqual(zsh.count("bashcompinit\n"), 1)
-        self.assertIn(f"complete -o nospace -C {harness.STRONGROOM} strongroom\n", zsh)
-        fish = home / ".config/fish/completions/strongroom.fish"
-        self.assertIn("complete -c strongroom", fish.read_text())
+        self.assertIn(f"complete -o nospace -C {harness.STRONGROOM} {name}\n", zsh)
+        fish = home / f".config/fish/completions/{name}.fish"
+        self.assertIn(f"complete -c {name}", fish.read_text())
         self.assertIn("already installed", run("-autocomplete-install", 1))
         self.assertEqual((home / ".bashrc").read_text(), f"alias a=b\n{line}\n")
         run("-autocomplete-uninstall")

@@ -3,7 +3,7 @@
 import tempfile
 
 from cluster import Cluster
-from harness import Case
+from harness import Case, needs_feature
 
 # Raft asks for purges all the time.
 SHORT_LOG = "snapshot_threshold = 10\ntrailing_logs = 5\n"
@@ -12,6 +12,7 @@ SLED = 'state_store = "sled"\n'
 
 class Sled(Case):
     def start(self, count):
+        needs_feature("sled")
         self.cluster = Cluster(tempfile.mkdtemp(dir=self.folder), count, more_storage=SLED + SHORT_LOG)
         self.addCleanup(self.cluster.stop)
         self.cluster.start()

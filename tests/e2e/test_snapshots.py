@@ -46,6 +46,7 @@ class Schedules(Case):
         self.addCleanup(self.s3.close)
 
     def schedule(self, bucket, **more):
+        harness.needs_feature("s3")
         self.client.sys.create_or_update_raft_auto_snapshot_config(
             bucket,
             interval="24h",

@@ -1,5 +1,6 @@
-"""`tests/run` itself: what fails in the background fails the run."""
+"""`tests/run` itself: which program it tests, and that what fails in the background fails the run."""
 
+import os
 import subprocess
 
 import harness
@@ -17,15 +18,26 @@ for step in rust_tests costs_run chaos_run e2e_tests; do
 done
 """
 
+# Instead of running them, tells what chaos and the end-to-end tests are given.
+TELLS = """
+venv=
+target_folder() { echo /built; }
+stage() {
+    [[ $2 == tests/watch ]] || { "${@:2}"; return; }
+    echo "$1 of $STRONGROOM_BIN with ${STRONGROOM_FEATURES-all}."
+    echo "e2e: 1 passed, 0 failed"
+}
+"""
+
 
 class Stages(Case):
-    def outcome(self, functions, *arguments):
+    def outcome(self, functions, *arguments, brief=BRIEF, **env):
         """The status and the output, with these functions instead of the script's own."""
         definitions, call, _ = RUN.read_text().rpartition('\nmain "$@"')
         done = subprocess.run(
-            ["bash", "-c", definitions + BRIEF + functions + call, RUN, *arguments],
-            env=clean_env(self.folder), stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True,
-            timeout=harness.COMMAND_SECONDS_MAX,
+            ["bash", "-c", definitions + brief + functions + call, RUN, *arguments],
+            env=clean_env(self.folder, **env), stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True,
+            cwd=self.folder, timeout=harness.COMMAND_SECONDS_MAX,
         )
         return done.returncode, done.stdout
 
@@ -39,6 +51,26 @@ class Stages(Case):
         status, output = self.outcome(costs, "--and", "sh", "-c", "echo $((6 * 7)); false")
         self.assertEqual(status, 1, output)
         self.assertRegex(output, r"(?s)what failed\ncosts.*\n42\n.*\n3 passed, 2 failed\n$")
+
+    def test_the_program_that_is_given_is_tested_and_else_the_one_that_is_built(self):
+        given = os.path.realpath(f"{self.folder}/given")
+        os.close(os.open(given, os.O_CREAT, 0o755))
+        brief = BRIEF.replace(" chaos_run e2e_tests;", ";")
+        for arguments, tested in (
+            ((), "/built/debug/strongroom with all"),
+            (("--program", "given"), f"{given} with "),
+            (("--program", given, "tui,s3"), f"{given} with tui,s3"),
+        ):
+            status, output = self.outcome(TELLS, *arguments, brief=brief, STRONGROOM_FEATURES="left-over")
+            self.assertEqual(status, 0, output)
+            for what in ("chaos", "end to end"):
+                self.assertIn(f"{what} of {tested}.\n", output)
+
+    def test_what_is_no_program_ends_the_run_before_anything_is_installed(self):
+        for given in ("missing", "missing/too", ".", harness.ROOT / "README.md"):
+            status, output = self.outcome("install_programs() { echo installed; }", "--program", given)
+            self.assertEqual(status, 1, output)
+            self.assertRegex(output, r"^tests/run: /.* is no program\n$")
 
     def test_an_installation_that_fails_ends_the_run_before_any_test(self):
         status, output = self.outcome("install_clients() { echo why; false; }; rust_tests() { echo tested; }")

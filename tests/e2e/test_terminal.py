@@ -1,18 +1,16 @@
 """What draws on a terminal, in one."""
 
 import tempfile
-import unittest
 
 from cluster import Cluster
-from harness import Case, clean_env, run_strongroom
+from harness import Case, clean_env, needs_feature, run_strongroom
 
 
 class Top(Case):
     @classmethod
     def setUpClass(cls):
         super().setUpClass()
-        if "Watch the cluster" not in run_strongroom("operator", "-help").stdout:
-            raise unittest.SkipTest("this build has no feature `tui`")
+        needs_feature("tui")
         cls.cluster = Cluster(tempfile.mkdtemp(dir=cls.folder))
         cls.addClassCleanup(cls.cluster.stop)
         cls.cluster.start()

@@ -4,11 +4,9 @@ import pathlib
 import socket
 import tempfile
 import threading
-import unittest
 
-import harness
 from cluster import Cluster
-from harness import Case, wait_for
+from harness import Case, needs_feature, wait_for
 
 
 def fields(message):
@@ -94,8 +92,7 @@ class Collector:
 
 class Traces(Case):
     def test_trace_of_a_forwarded_request_has_the_id_that_audit_has(self):
-        if b"OTEL_TRACES_SAMPLER_ARG" not in pathlib.Path(harness.STRONGROOM).read_bytes():
-            raise unittest.SkipTest("this build has no feature `otel`")
+        needs_feature("otel")
         collector = Collector()
         self.addCleanup(collector.stop)
         cluster = Cluster(tempfile.mkdtemp(dir=self.folder), count=2)
