@@ -28,8 +28,7 @@ pub fn keep_pages_small() {
 /// What a checkpoint frees is wanted again within seconds: given back at once, as `mimalloc` would, each page
 /// of it is a fault then. [`collect`] does not wait.
 ///
-/// Whole pieces of 32 MiB go back at once: a thread that took one over would keep all of it for good, such as
-/// that in which a segment of the log was read at the start.
+/// Whole pieces of 32 MiB go back at once: a thread that took one over would keep all of it for good.
 pub fn keep_freed_pages() {
     #[expect(unsafe_code, reason = "as in `mimalloc.h`")]
     // SAFETY: it is called before there are other threads, which may read the option.

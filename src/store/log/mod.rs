@@ -10,6 +10,7 @@ mod format;
 mod queue;
 mod recovery;
 mod tail;
+mod window;
 mod writer;
 
 use std::ops::Range;

@@ -16,6 +16,7 @@ use super::format::{
     VERSION, decode_batch, decode_segment_header,
 };
 use super::tail::{Place, Tail};
+use super::window::Window;
 use crate::store::{EntryId, Error, File, Vfs};
 
 /// What the segments say.
@@ -54,8 +55,7 @@ pub(super) fn recover(
     for number in oldest..=newest {
         let path = segment_path(folder, number);
         let file = vfs.open(&path).map_err(Error::io("open", &path))?;
-        let bytes = read_segment(&path, &*file, number)?;
-        replay.segment(&path, number, &bytes, number == newest)?;
+        replay.segment(&mut Window::open(&path, &*file)?, number, number == newest)?;
         if number == newest {
             // What was written but not synced before a kill is there to be read: from here on it
             // counts, so it must be durable.
@@ -94,27 +94,33 @@ pub fn glance(folder: &Path) -> Result<Option<Glance>, Error> {
     let Some(number) = newest else { return Ok(None) };
     let path = segment_path(folder, number);
     let file = std::fs::File::open(&path).map_err(Error::io("open", &path))?;
-    let read = read_segment(&path, &file, number)?;
     let mut replay = Replay::new(0);
     // Not as the newest: its end may be growing.
-    replay.segment(&path, number, &read, false)?;
+    replay.segment(&mut Window::open(&path, &file)?, number, false)?;
     Ok(Some(Glance { last: replay.last, committed: replay.committed, bytes }))
 }
 
-fn read_segment(path: &Path, file: &dyn File, number: u64) -> Result<Vec<u8>, Error> {
-    let length = file.bytes().map_err(Error::io("measure", path))?;
-    let length = u32::try_from(length)
-        .map_err(|_| Error::corrupt(path, u64::from(u32::MAX), "longer than a segment can be"))?;
-    let mut bytes = vec![0; length as usize];
-    file.pread(&mut bytes, 0).map_err(Error::io("read", path))?;
-    match decode_segment_header(&bytes) {
-        Ok(found) if found == number => Ok(bytes),
+fn check_header(window: &mut Window<'_>, number: u64) -> Result<(), Error> {
+    let path = window.path;
+    match decode_segment_header(window.read(0, BATCHES_AT as usize)?) {
+        Ok(found) if found == number => Ok(()),
         Ok(found) => Err(Error::corrupt(path, 0, format!("its header says it is segment {found}"))),
         Err(HeaderError::Damaged(what)) => Err(Error::corrupt(path, 0, what)),
         Err(HeaderError::Newer(found)) => {
             Err(Error::Newer { path: path.to_owned(), found, supported: VERSION })
         }
     }
+}
+
+/// `None` where no whole batch of segment `number` stands.
+fn read_batch(
+    window: &mut Window<'_>,
+    number: u64,
+    offset: usize,
+) -> Result<Option<(BatchHeader, Vec<Placed>)>, Error> {
+    let header = BatchHeader::decode(window.read(offset, BATCH_HEADER_BYTES)?, number);
+    let Some(header) = header else { return Ok(None) };
+    Ok(decode_batch(window.read(offset, header.bytes_aligned())?, number))
 }
 
 struct Replay {
@@ -143,19 +149,13 @@ impl Replay {
         }
     }
 
-    fn segment(
-        &mut self,
-        path: &Path,
-        number: u64,
-        bytes: &[u8],
-        newest: bool,
-    ) -> Result<(), Error> {
+    fn segment(&mut self, window: &mut Window<'_>, number: u64, newest: bool) -> Result<(), Error> {
+        check_header(window, number)?;
+        let path = window.path;
         self.highest.insert(number, None);
         let previous = self.read;
         let mut offset = BATCHES_AT;
-        while let Some((header, records)) =
-            rest(bytes, offset).and_then(|r| decode_batch(r, number))
-        {
+        while let Some((header, records)) = read_batch(window, number, offset as usize)? {
             let damaged = |what: &str| Error::corrupt(path, u64::from(offset), what);
             match self.read {
                 Some((_, before)) if header.number != before + 1 => {
@@ -181,7 +181,7 @@ impl Replay {
             return Err(Error::corrupt(path, u64::from(BATCHES_AT), "its first batch is damaged"));
         }
         // Older segments are checked by the next one's first batch.
-        if newest { check_end(path, number, bytes, offset) } else { Ok(()) }
+        if newest { check_end(window, number, offset) } else { Ok(()) }
     }
 
     fn record(&mut self, path: &Path, at: Position, placed: Placed) -> Result<(), Error> {
@@ -263,30 +263,26 @@ impl Replay {
 
 /// One batch may be torn: the one that was being written. Where a later batch of this segment
 /// says that what stands here was synced, this is damage.
-fn check_end(path: &Path, number: u64, bytes: &[u8], end: u32) -> Result<(), Error> {
+fn check_end(window: &mut Window<'_>, number: u64, end: u32) -> Result<(), Error> {
     let mut offset = end as usize + ALIGNMENT;
-    while offset + BATCH_HEADER_BYTES <= bytes.len() {
+    while offset + BATCH_HEADER_BYTES <= window.length {
+        let bytes = window.read(offset, EMPTY.len())?;
         // Most of a segment is, and to look for a batch at each place of it takes long.
-        if bytes.get(offset..offset + EMPTY.len()) == Some(EMPTY) {
+        if bytes == EMPTY {
             offset += EMPTY.len();
             continue;
         }
-        let later = bytes.get(offset..).and_then(|rest| BatchHeader::decode(rest, number));
-        let synced = later.map(|later| later.synced);
+        let synced = BatchHeader::decode(bytes, number).map(|later| later.synced);
         if synced.is_some_and(|synced| synced > Position { segment: number, offset: end }) {
             let what = format!(
                 "no batch can be read here, but the one at byte {offset} was written after this \
                  was on disk"
             );
-            return Err(Error::corrupt(path, u64::from(end), what));
+            return Err(Error::corrupt(window.path, u64::from(end), what));
         }
         offset += ALIGNMENT;
     }
     Ok(())
-}
-
-fn rest(bytes: &[u8], offset: u32) -> Option<&[u8]> {
-    bytes.get(offset as usize..)
 }
 
 /// A whole number of places where a batch may begin.

@@ -5,6 +5,7 @@ use std::io::ErrorKind;
 use std::path::PathBuf;
 use std::sync::mpsc;
 
+use super::window::WINDOW_BYTES;
 use super::*;
 use crate::store::Disk;
 use crate::store::vfs::model::{Call, Loss, Model};
@@ -485,6 +486,27 @@ fn last_batch_of_a_log_that_was_idle_is_known_to_be_damaged() {
             Err(error) => assert!(!cut, "marked: {marked}: {error}"),
         }
     }
+}
+
+#[test]
+fn a_segment_of_many_windows_is_read_whole_and_damage_is_known_by_a_batch_far_behind_it() {
+    let options = Options { segment_bytes: 16 * WINDOW_BYTES as u32, ..Options::default() };
+    let open = |model: &Model| {
+        let core = Arc::new(Core::open(Arc::new(model.clone()), &folder(), options)?);
+        Ok(SegmentLog(Arc::new(Threads { core, running: Mutex::new(Vec::new()) })))
+    };
+    let model = Model::default();
+    let log = open(&model).unwrap();
+    let sizes = [WINDOW_BYTES / 3; 7].into_iter().chain([2 * WINDOW_BYTES, 10]);
+    let entries: Vec<Entry> = (1..).zip(sizes).map(|(index, bytes)| entry(index, bytes)).collect();
+    entries.iter().for_each(|entry| append(&log, vec![entry.clone()]));
+    let found = open(&model.after_power_cut(Loss::Everything)).unwrap();
+    assert!(found.read(1..10, usize::MAX).unwrap() == entries);
+
+    let damaged = model.after_power_cut(Loss::Nothing);
+    // Early in the largest.
+    damaged.change(&folder().join(&segments(&model)[0]), |bytes| bytes[WINDOW_BYTES * 5 / 2] ^= 1);
+    assert!(matches!(open(&damaged), Err(Error::Corrupt { .. })));
 }
 
 #[test]
