@@ -11,6 +11,7 @@ use crate::store::Disk;
 use crate::store::vfs::model::{Call, Loss, Model};
 
 const SEGMENT_BYTES: u32 = 16 << 10;
+const WIDE_BYTES: usize = 16 * WINDOW_BYTES;
 
 fn options() -> Options {
     Options { segment_bytes: SEGMENT_BYTES, cache_bytes_max: 2000, queue_bytes_max: 1 << 20 }
@@ -22,7 +23,16 @@ fn folder() -> PathBuf {
 
 /// Without threads: [`drain`] and `tend` do their work, when the test says so.
 fn open(model: &Model) -> Result<SegmentLog, Error> {
-    let core = Arc::new(Core::open(Arc::new(model.clone()), &folder(), options())?);
+    open_with(model, options())
+}
+
+/// With segments that take several reads at a start.
+fn open_wide(model: &Model) -> Result<SegmentLog, Error> {
+    open_with(model, Options { segment_bytes: WIDE_BYTES as u32, ..Options::default() })
+}
+
+fn open_with(model: &Model, options: Options) -> Result<SegmentLog, Error> {
+    let core = Arc::new(Core::open(Arc::new(model.clone()), &folder(), options)?);
     Ok(SegmentLog(Arc::new(Threads { core, running: Mutex::new(Vec::new()) })))
 }
 
@@ -490,23 +500,39 @@ fn last_batch_of_a_log_that_was_idle_is_known_to_be_damaged() {
 
 #[test]
 fn a_segment_of_many_windows_is_read_whole_and_damage_is_known_by_a_batch_far_behind_it() {
-    let options = Options { segment_bytes: 16 * WINDOW_BYTES as u32, ..Options::default() };
-    let open = |model: &Model| {
-        let core = Arc::new(Core::open(Arc::new(model.clone()), &folder(), options)?);
-        Ok(SegmentLog(Arc::new(Threads { core, running: Mutex::new(Vec::new()) })))
-    };
     let model = Model::default();
-    let log = open(&model).unwrap();
+    let log = open_wide(&model).unwrap();
     let sizes = [WINDOW_BYTES / 3; 7].into_iter().chain([2 * WINDOW_BYTES, 10]);
     let entries: Vec<Entry> = (1..).zip(sizes).map(|(index, bytes)| entry(index, bytes)).collect();
     entries.iter().for_each(|entry| append(&log, vec![entry.clone()]));
-    let found = open(&model.after_power_cut(Loss::Everything)).unwrap();
+    let found = open_wide(&model.after_power_cut(Loss::Everything)).unwrap();
     assert!(found.read(1..10, usize::MAX).unwrap() == entries);
 
     let damaged = model.after_power_cut(Loss::Nothing);
     // Early in the largest.
     damaged.change(&folder().join(&segments(&model)[0]), |bytes| bytes[WINDOW_BYTES * 5 / 2] ^= 1);
-    assert!(matches!(open(&damaged), Err(Error::Corrupt { .. })));
+    assert!(matches!(open_wide(&damaged), Err(Error::Corrupt { .. })));
+}
+
+#[test]
+fn a_read_that_fails_at_a_start_is_told_as_that_and_loses_nothing() {
+    let model = Model::default();
+    let log = open_wide(&model).unwrap();
+    let entries: Vec<Entry> = (1..24).map(|index| entry(index, WINDOW_BYTES)).collect();
+    entries.iter().for_each(|entry| append(&log, vec![entry.clone()]));
+    let names = segments(&model);
+    assert_eq!(names.len(), 2);
+    let killed = model.after_kill();
+    // All of the newest is read, also beyond its last batch; of an older one, its batches.
+    for (name, windows) in names.iter().zip([15, 16]) {
+        for offset in (0..windows * WINDOW_BYTES).step_by(WINDOW_BYTES / 2) {
+            killed.fail_reads(&folder().join(name), offset);
+            let error = open_wide(&killed).err();
+            assert!(matches!(error, Some(Error::Io { .. })), "{name} at {offset}: {error:?}");
+        }
+    }
+    killed.mend();
+    assert!(open_wide(&killed).unwrap().read(1..24, usize::MAX).unwrap() == entries);
 }
 
 #[test]

@@ -43,7 +43,9 @@ impl<'f> Window<'f> {
             (self.offset, self.bytes) = (offset, bytes);
         }
         let within = offset - self.offset;
-        Ok(self.bytes.get(within..within + wanted).unwrap_or_default())
+        // It is there by now. If it were not, an empty answer would pass for the end of the log.
+        let missing = || Error::io("read", self.path)(std::io::ErrorKind::UnexpectedEof.into());
+        self.bytes.get(within..within + wanted).ok_or_else(missing)
     }
 }
 

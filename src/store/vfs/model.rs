@@ -48,6 +48,8 @@ struct Disk {
     /// Every call from this one on fails.
     power_until: Option<usize>,
     faults: Vec<(Call, String, io::ErrorKind)>,
+    /// A file, and where in it no read succeeds.
+    unreadable: Option<(PathBuf, usize)>,
     locks: BTreeSet<PathBuf>,
     free: Option<Free>,
 }
@@ -96,8 +98,15 @@ impl Model {
         self.disk().faults.push((call, prefix.to_owned(), kind));
     }
 
+    /// Makes each read of the file fail that takes in this byte, as a bad sector would.
+    pub(crate) fn fail_reads(&self, path: &Path, offset: usize) {
+        self.disk().unreadable = Some((path.to_owned(), offset));
+    }
+
     pub(crate) fn mend(&self) {
-        self.disk().faults.clear();
+        let mut disk = self.disk();
+        disk.faults.clear();
+        disk.unreadable = None;
     }
 
     pub(crate) fn set_free(&self, free: Free) {
@@ -271,7 +280,12 @@ impl File for Open {
     fn pread(&self, buffer: &mut [u8], offset: u64) -> io::Result<()> {
         let disk = self.model.disk();
         let offset = usize::try_from(offset).unwrap();
-        let bytes = disk.files[&self.number].now.get(offset..offset + buffer.len());
+        let range = offset..offset + buffer.len();
+        let unreadable = disk.unreadable.as_ref();
+        if unreadable.is_some_and(|(path, at)| *path == self.path && range.contains(at)) {
+            return Err(io::Error::other("a bad sector"));
+        }
+        let bytes = disk.files[&self.number].now.get(range);
         buffer.copy_from_slice(bytes.ok_or(io::ErrorKind::UnexpectedEof)?);
         Ok(())
     }
