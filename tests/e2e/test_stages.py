@@ -72,6 +72,12 @@ class Stages(Case):
             self.assertEqual(status, 1, output)
             self.assertRegex(output, r"^tests/run: /.* is no program\n$")
 
+    def test_an_unknown_feature_ends_the_run_before_anything_is_installed(self):
+        for features, unknown in (("tiu", "tiu"), ("tui,s", "s"), ("tui s3", "tui s3"), (",tui", "")):
+            status, output = self.outcome("install_programs() { echo installed; }", "--program", RUN, features)
+            self.assertEqual(status, 1, output)
+            self.assertRegex(output, rf"^tests/run: there is no feature `{unknown}`: give some of sled,.*,s3\n$")
+
     def test_an_installation_that_fails_ends_the_run_before_any_test(self):
         status, output = self.outcome("install_clients() { echo why; false; }; rust_tests() { echo tested; }")
         self.assertEqual(status, 1, output)
