@@ -13,13 +13,14 @@ const MORE_MAX: f64 = 1.05;
 /// For instructions and bytes of another compiler than those on record are of: it lays out futures otherwise.
 const MORE_OF_ANOTHER_COMPILER_MAX: f64 = 1.5;
 
-/// Exits with 1 where a request costs more than is on record.
+/// Exits with 1 where a request costs more than is on record, or less: what a record has to spare
+/// could be lost again unnoticed.
 pub(crate) fn compare() {
     let file = Path::new(env!("CARGO_MANIFEST_DIR")).join("benches/requests/costs.tsv");
     let known = fs::read_to_string(&file).unwrap_or_default();
     let compiler = compiler();
-    let compiled_max =
-        if known.starts_with(&compiler) { MORE_MAX } else { MORE_OF_ANOTHER_COMPILER_MAX };
+    let is_same_compiler = known.starts_with(&compiler);
+    let compiled_max = if is_same_compiler { MORE_MAX } else { MORE_OF_ANOTHER_COMPILER_MAX };
     let more_max =
         [("instructions", compiled_max), ("allocations", MORE_MAX), ("bytes", compiled_max)];
     let known: BTreeMap<&str, Vec<f64>> = known
@@ -31,7 +32,7 @@ pub(crate) fn compare() {
         })
         .collect();
     let mut text = format!("{compiler}request\tinstructions\tallocations\tbytes\n");
-    let mut has_more = false;
+    let (mut has_more, mut has_less) = (false, false);
     for (name, count) in count() {
         writeln!(text, "{name}\t{}\t{}\t{}", count[0], count[1], count[2]).unwrap();
         for ((what, more_max), (now, number)) in more_max.iter().zip(count.iter().zip(0..)) {
@@ -40,6 +41,7 @@ pub(crate) fn compare() {
             let now = *now as f64;
             println!("{name:<14} {now:>9} {what}, {:+.1} %", 100.0 * (now / before - 1.0));
             has_more |= now > before * more_max;
+            has_less |= is_same_compiler && before > now * more_max;
         }
     }
     if std::env::var_os("STRONGROOM_WRITE_COSTS").is_some() {
@@ -47,6 +49,10 @@ pub(crate) fn compare() {
     } else if has_more {
         println!("A request costs more than benches/requests/costs.tsv says.");
         println!("Find out why; or say why in a commit that sets STRONGROOM_WRITE_COSTS=1's.");
+        std::process::exit(1);
+    } else if has_less {
+        println!("A request costs less than benches/requests/costs.tsv says.");
+        println!("Put that on record with STRONGROOM_WRITE_COSTS=1, so that it stays so.");
         std::process::exit(1);
     }
 }

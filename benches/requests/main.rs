@@ -3,7 +3,7 @@
 //!
 //! * `cargo bench --bench requests`: microseconds each.
 //! * `cargo test --bench requests -- count`: instructions and allocations each, as valgrind counts
-//!   them, and the bytes allocated, beside those on record in `costs.tsv`; fails where one is 5 % higher. They depend on the build,
+//!   them, and the bytes allocated, beside those on record in `costs.tsv`; fails where one is 5 % off. They depend on the build,
 //!   not on the machine's load. `STRONGROOM_WRITE_COSTS=1` puts new ones on record: the
 //!   commit says why. They are a debug build's, with the features that `tests/run` names.
 
