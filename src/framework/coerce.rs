@@ -89,6 +89,9 @@ impl Fields {
         });
         for (name, value) in &mut params {
             let Some(kind) = self.fields.get(name) else { continue };
+            if let Some(text) = value.as_str().filter(|_| kind.has_members()) {
+                json::check_text_members(name, text)?;
+            }
             let was_object = value.is_object();
             *value = coerce(*kind, value.take()).ok_or_else(|| {
                 Error::BadRequest(format!(
@@ -126,6 +129,10 @@ impl FieldKind {
             Self::String => "string",
             Self::StringList => "list of string",
         }
+    }
+
+    fn has_members(self) -> bool {
+        matches!(self, Self::IntegerList | Self::Map | Self::Object | Self::StringList)
     }
 
     fn expected(self) -> &'static str {
@@ -195,7 +202,7 @@ fn coerce(to: FieldKind, value: Value) -> Option<Value> {
         FieldKind::Integer => integer(&value),
         FieldKind::Number => match value {
             Value::Number(_) => Some(value),
-            Value::String(text) => serde_json::from_str(text.trim()).ok().filter(Value::is_number),
+            Value::String(text) => text.trim().parse().ok().map(Value::Number),
             _ => None,
         },
         FieldKind::IntegerList => list(value)?.iter().map(integer).collect(),

@@ -9,7 +9,9 @@ use super::template::{Overlap, Template};
 use super::ttl::TtlLimits;
 use crate::log::BoxFuture;
 use crate::mount::MountEntry;
-use crate::request::{Answers, Caller, Error, Operation, Params, Reply, Request, Spelling};
+use crate::request::{
+    Answers, Caller, Error, Operation, Params, Reply, Request, Spelling, abridge,
+};
 use crate::rng::Rng;
 use crate::txn::Txn;
 
@@ -263,7 +265,7 @@ impl<S: Send + Sync + 'static> Mount for Open<S> {
             let mut call = context.call(&self.state);
             let (mut reply, ignored) = handler.run(&mut call, params).await?;
             if !ignored.is_empty() {
-                let ignored = ignored.join(" ");
+                let ignored = abridge(ignored.join(" "));
                 reply = reply
                     .warn(format!("Endpoint ignored these unrecognized parameters: [{ignored}]"));
             }

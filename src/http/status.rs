@@ -1,10 +1,10 @@
 //! The one table of statuses and public texts.
 
-use crate::request::Error;
+use crate::request::{Error, abridge};
 
 /// Status and `errors` that a client sees.
 pub fn status_of(error: &Error) -> (u16, Vec<String>) {
-    let text = error.to_string();
+    let text = abridge(error.to_string());
     match error {
         Error::BadRequest(_) | Error::InvalidCredentials(_) | Error::UnknownUser(_) => {
             (400, vec![text])

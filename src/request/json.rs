@@ -34,6 +34,21 @@ pub fn check_names(value: &Value) -> Result<(), Error> {
     }
 }
 
+/// For a text that is about to be parsed as JSON, or split at its commas. The listener has counted it as one string, and
+/// a few bytes of it can make a value of some hundred.
+///
+/// # Errors
+/// [`Error::BadRequest`] that names the field, where it has more than [`TEXT_MEMBERS_MAX`] commas and opening brackets.
+pub fn check_text_members(field: &str, text: &str) -> Result<(), Error> {
+    if memchr::memchr3_iter(b',', b'[', b'{', text.as_bytes()).nth(TEXT_MEMBERS_MAX).is_some() {
+        return Err(Error::BadRequest(format!(
+            "{field:?} is one string with more than {TEXT_MEMBERS_MAX} members: send it as a list \
+             or an object of JSON"
+        )));
+    }
+    Ok(())
+}
+
 pub fn of_value(value: &Value) -> Vec<u8> {
     let mut json = Vec::with_capacity(room_for_value(value));
     write_value(&mut json, value);
@@ -125,6 +140,9 @@ pub(super) fn count_escapes(text: &str) -> usize {
 fn is_escaped(byte: u8) -> bool {
     (byte < b' ') | (byte == b'"') | (byte == b'\\')
 }
+
+/// Parsed, they take up to 3 MB, which the listener's budget for bodies knows nothing of.
+pub const TEXT_MEMBERS_MAX: usize = 10_000;
 
 #[cfg(test)]
 mod tests;

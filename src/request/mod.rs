@@ -1,5 +1,6 @@
 //! The vocabulary that every layer speaks. Knows nothing of HTTP, raft or storage.
 
+mod abridge;
 mod envelope;
 mod error;
 mod identity;
@@ -10,6 +11,7 @@ mod outside;
 mod reply;
 pub mod wire;
 
+pub use abridge::abridge;
 pub use envelope::{envelope, envelope_around};
 pub use error::Error;
 pub use identity::{Identity, IdentityAlias, IdentityGroup};

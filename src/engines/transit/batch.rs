@@ -10,7 +10,7 @@ use super::bulk::BASE64;
 use super::key::Key;
 use super::kind::Kind;
 use super::material::Extra;
-use crate::request::{Error, Reply};
+use crate::request::{Error, Reply, json};
 
 /// What one item brings; a request without a batch is one item.
 #[derive(Clone, Debug, Default)]
@@ -125,6 +125,7 @@ impl<'r> Items<'r> {
             }
             // Of a form or a command line.
             Some(Value::String(text)) => {
+                json::check_text_members("batch_input", text)?;
                 let batch = serde_json::from_str(text).map_err(|error| {
                     Error::BadRequest(format!("failed to parse batch input: {error}"))
                 })?;

@@ -137,3 +137,27 @@ fn no_text_becomes_an_object_with_the_reserved_name() {
         assert!(matches!(coerced, Err(Error::BadRequest(text)) if text.contains("reserved")));
     }
 }
+
+#[test]
+fn a_string_makes_no_more_members_than_a_bound() {
+    let numbers = |count: usize| vec!["1"; count].join(",");
+    let most = json::TEXT_MEMBERS_MAX;
+    for (field, sent, fits) in [
+        ("list", numbers(most + 1), true),
+        ("list", numbers(most + 2), false),
+        ("list", format!(r#"[{{"a":[{}]}}]"#, numbers(most)), false),
+        ("versions", numbers(most + 2), false),
+        ("map", "a=1,".repeat(most + 1), false),
+        ("object", format!(r#"{{"a":[{}[]]}}"#, "[[]],".repeat(most / 3)), false),
+        ("text", numbers(most + 2), true),
+    ] {
+        let refused = fields().coerce(Map::from_iter([(field.to_owned(), sent.into())])).err();
+        let text = format!(
+            "{field:?} is one string with more than 10000 members: send it as a list or an object \
+             of JSON"
+        );
+        assert_eq!(refused.map(|error| error.to_string()), (!fits).then_some(text));
+    }
+    let list = Map::from_iter([("list".to_owned(), vec!["1"; most + 2].into())]);
+    assert!(fields().coerce(list).is_ok());
+}

@@ -61,3 +61,10 @@ fn only_what_passes_by_itself_says_when_to_come_back() {
         assert_eq!(Refusal::from(&error).retry_after_seconds, seconds, "{error:?}");
     }
 }
+
+#[test]
+fn what_a_client_has_sent_is_not_repeated_to_it_whole() {
+    let error = Error::BadRequest(format!("role {:?} is unknown", "\x7f".repeat(100_000)));
+    let (_, errors) = status_of(&error);
+    assert!(errors[0].len() < 17_000 && errors[0].ends_with("is unknown"));
+}

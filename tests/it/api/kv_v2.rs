@@ -452,3 +452,11 @@ fn patch_merges_into_the_newest_version() {
         ],
     );
 }
+
+#[test]
+fn a_long_name_of_an_unknown_parameter_is_not_repeated_whole() {
+    let server = Server::new();
+    server.mount("kv/", "kv", &[("version", "2")]);
+    let said = line(server.write("kv/config", &json!({ "a".repeat(100_000): 1 })));
+    assert!(said.contains("unrecognized parameters") && said.len() < 17_000, "{}", said.len());
+}

@@ -204,8 +204,10 @@ fn each_item_of_a_batch_has_its_own_version_and_its_own_nonce() {
         let nonces: BTreeSet<String> = sealed.iter().chain(&rewrapped).map(nonce).collect();
         assert_eq!(nonces.len(), 2 * count);
         // As a form or a command line gives it.
-        let opened = all("decrypt", json!(sealed).to_string().into());
-        assert_eq!(opened, vec![json!({ "plaintext": "YQ==", "reference": "" }); count]);
+        for some in sealed.chunks(2000) {
+            let opened = all("decrypt", json!(some).to_string().into());
+            assert_eq!(opened, vec![json!({ "plaintext": "YQ==", "reference": "" }); some.len()]);
+        }
     }
 }
 

@@ -179,3 +179,14 @@ fn nothing_is_unwrapped_before_the_wrapping_key_was_read() {
     let why = refused(&server, "keys/b/import", &import);
     assert!(why.contains("cannot be unwrapped"), "{why}");
 }
+
+#[test]
+fn a_batch_in_a_string_is_counted_before_it_is_parsed() {
+    let server = server();
+    let batch = |count| {
+        let items = Value::from(vec![json!({"plaintext": ""}); count]);
+        json!({ "batch_input": items.to_string() })
+    };
+    write(&server, "encrypt/a", &batch(2)).unwrap();
+    assert!(refused(&server, "encrypt/a", &batch(5001)).contains("more than 10000 members"));
+}
