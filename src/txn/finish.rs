@@ -137,7 +137,8 @@ impl Txn {
     ///
     /// # Errors
     /// [`Error::Conflict`] where nothing is left to write because another has deleted it since it
-    /// was read: no entry would find that out. Where the store cannot be read.
+    /// was read: no entry would find that out. [`Error::BadRequest`] and [`Error::TooLarge`] for new directories
+    /// beyond their bounds. Where the store cannot be read.
     pub fn into_batch(mut self) -> Result<Option<Batch>, Error> {
         self.keep();
         self.drop_deletes_of_nothing()?;
@@ -191,6 +192,7 @@ impl Txn {
         let puts = self.work.kept.iter().filter(|(_, write)| matches!(write, Write::Put(_)));
         let mut directories: Vec<Key> = puts.filter_map(|(key, _)| key.marker()).collect();
         directories.dedup();
+        let mut marked_bytes = 0;
         for directory in directories {
             let mut next = Some(directory);
             while let Some(marker) = next {
@@ -202,6 +204,8 @@ impl Txn {
                 if revision != Revision::ABSENT {
                     break;
                 }
+                marked_bytes += marker.path().len();
+                check_new_directory(marker.path(), marked_bytes)?;
                 next = marker.marker();
                 self.work.kept.insert(marker, Write::Put(Secret::new(Vec::new())));
             }
@@ -262,3 +266,27 @@ fn put_back<K: Clone + Ord>(
         }
     }
 }
+
+/// Each marker has the whole path of its directory: to make or to delete a record costs its depth times its length.
+/// Directories that are there are not judged, so that nothing which was stored is lost.
+fn check_new_directory(path: &str, marked_bytes: usize) -> Result<(), Error> {
+    if path.len() > DIRECTORY_BYTES_MAX || path.matches('/').count() > DIRECTORY_DEPTH_MAX {
+        return Err(Error::BadRequest(format!(
+            "the path is too deep: choose one whose directory, with its mount's place in storage, \
+             has at most {DIRECTORY_DEPTH_MAX} levels and {DIRECTORY_BYTES_MAX} bytes"
+        )));
+    }
+    if marked_bytes > MARKED_BYTES_MAX {
+        let text = "too many new directories for one transaction: nothing was written, send fewer";
+        return Err(Error::TooLarge(text.to_owned()));
+    }
+    Ok(())
+}
+
+const DIRECTORY_DEPTH_MAX: usize = 128;
+
+/// As Linux's `PATH_MAX`.
+const DIRECTORY_BYTES_MAX: usize = 4096;
+
+/// Of the paths of all directories that one transaction makes.
+const MARKED_BYTES_MAX: usize = 16 << 20;

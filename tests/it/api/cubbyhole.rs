@@ -115,3 +115,19 @@ fn create_and_update_are_told_apart_in_the_token_s_own_place() {
         assert_eq!(server.audited()[0], "update cubbyhole/a: permission denied");
     }
 }
+
+#[test]
+fn a_path_whose_directories_would_cost_too_much_is_refused() {
+    let server = Server::new();
+    for (directory, fits) in [
+        ("a/".repeat(120), true),
+        ("b/".repeat(129), false),
+        (format!("{}/", "c".repeat(3900)), true),
+        (format!("{}/", "d".repeat(4097)), false),
+    ] {
+        let (path, before) = (format!("cubbyhole/{directory}x"), server.entries());
+        let said = line(server.write(&path, &json!({"x": 1})));
+        assert!(said.starts_with(if fits { "204" } else { "400 the path is too deep" }), "{said}");
+        assert_eq!(server.entries() > before, fits);
+    }
+}

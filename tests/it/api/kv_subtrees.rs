@@ -270,3 +270,15 @@ fn every_path_that_is_touched_needs_its_capability() {
     let token = token(&server, &newer);
     assert_eq!(data(server.send(Update, "sys/kv/move", &params, &token).unwrap())["secrets"], 3);
 }
+
+#[test]
+fn a_copy_makes_no_more_directories_than_a_bound() {
+    let server = server();
+    for number in 0..60 {
+        let path = format!("old/deep/{number}/{}x", "a/".repeat(100));
+        server.write(&path, &json!({"x": 1})).unwrap();
+    }
+    let params = json!({"from": "old/deep/", "to": format!("old/{}", "b".repeat(3500))});
+    let said = line(server.write("sys/kv/copy", &params));
+    assert!(said.starts_with("error too many new directories"), "{said}");
+}
