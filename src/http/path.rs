@@ -6,6 +6,7 @@ use base64::engine::general_purpose::STANDARD as BASE64;
 use x509_cert::der::Decode as _;
 use x509_ocsp::OcspRequest;
 
+use crate::request::OCSP_TEXT_MAX;
 use crate::text::{PATH_KEPT, percent_decode, percent_encode};
 
 /// What becomes of a request by its path alone.
@@ -80,6 +81,9 @@ fn of_ocsp(decoded: &str) -> Option<String> {
     // A sequence in DER begins with `M`.
     let (before, request) = decoded.split_at(decoded.find("/ocsp/M")? + "/ocsp/".len());
     let before = before.strip_prefix("/v1/").filter(|_| cleaned(before).is_none())?;
+    if request.len() > OCSP_TEXT_MAX {
+        return None;
+    }
     OcspRequest::from_der(&BASE64.decode(request).ok()?).ok()?;
     Some(format!("{before}{}", request.replace('/', "_")))
 }

@@ -37,6 +37,10 @@ pub type Params = Map<String, Value>;
 /// Of a body that is binary, such as a request by OCSP: it is this parameter, in base64.
 pub const BINARY_BODY: &str = "body";
 
+/// Bytes of a request by OCSP, in base64, that are parsed: `der` sorts a `SET OF` in quadratic time. One about one
+/// certificate has some hundred.
+pub const OCSP_TEXT_MAX: usize = 4096;
+
 /// Which other ways to write a path its route takes for the same. Policies must hold for all of them.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct Spelling {

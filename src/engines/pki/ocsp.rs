@@ -23,7 +23,7 @@ use super::key::{Manner, key_identifier};
 use super::{config, crl};
 use crate::clock::Timestamp;
 use crate::framework::Call;
-use crate::request::{Body, Error, RawBody, Reply};
+use crate::request::{Body, Error, OCSP_TEXT_MAX, RawBody, Reply};
 
 #[derive(Deserialize, JsonSchema)]
 pub(super) struct Ask {
@@ -38,7 +38,7 @@ pub(super) async fn answer(call: &mut Call<'_>, ask: Ask) -> Result<Reply, Error
     if config::crl(call)?.ocsp_disable {
         return refused(&OcspResponse::unauthorized(), 401);
     }
-    let request = ask.req.or(ask.body).filter(|text| text.len() <= REQUEST_TEXT_MAX);
+    let request = ask.req.or(ask.body).filter(|text| text.len() <= OCSP_TEXT_MAX);
     // No path has empty segments: `_` stands for slashes that would make one.
     let request = request.and_then(|text| BASE64.decode(text.trim().replace('_', "/")).ok());
     let request = request.and_then(|der| OcspRequest::from_der(&der).ok());
@@ -175,9 +175,6 @@ fn time(time: Timestamp) -> Result<OcspGeneralizedTime, DerError> {
 }
 
 const NONCE: ObjectIdentifier = ObjectIdentifier::new_unwrap("1.3.6.1.5.5.7.48.1.2");
-
-/// In base64; a request about one certificate has some hundred bytes.
-const REQUEST_TEXT_MAX: usize = 4096;
 
 /// Asked about in one request.
 const IDS_MAX: usize = 8;

@@ -127,6 +127,9 @@ async fn versioned(
 }
 
 fn template(text: &str) -> Result<CertReq, Error> {
+    if text.len() > TEMPLATE_BYTES_MAX {
+        return Err(Error::BadRequest(format!("csr has more than {TEMPLATE_BYTES_MAX} bytes")));
+    }
     let block = pem::parse(text).ok().filter(|block| block.tag().ends_with("CERTIFICATE REQUEST"));
     let parsed = block.and_then(|block| CertReq::from_der(block.contents()).ok());
     parsed.ok_or_else(|| Error::bad_request("csr holds no certificate request in PEM"))
@@ -169,3 +172,6 @@ fn signed(version: &Version, message: &[u8]) -> Result<(AlgorithmIdentifierOwned
 }
 
 const CHAIN_MAX: usize = 16;
+
+/// In PEM. `der` sorts a `SET OF` in quadratic time.
+const TEMPLATE_BYTES_MAX: usize = 16 << 10;

@@ -1,4 +1,7 @@
-use super::{Printable, Route, pairs, route};
+use base64::Engine as _;
+use x509_cert::der::{Decode as _, Encode as _};
+
+use super::{BASE64, OcspRequest, Printable, Route, pairs, route};
 use crate::text::percent_decode;
 
 #[test]
@@ -101,5 +104,18 @@ proptest::proptest! {
         raw in "/v1/(a|/|\\.|%2e|%2f|\t|\u{200b}){0,4}",
     ) {
         assert_eq!(route(&raw, Printable::Only), super::route_any(&raw, Printable::Only));
+    }
+}
+
+#[test]
+fn a_request_by_ocsp_that_no_engine_would_take_is_not_parsed() {
+    let request = BASE64.decode("MEQwQjBAMD4wPDAJBgUrDgMCGgUABBQAAAAAAAAAAAAAAAAAAAAAAAAAAAQUAAAAAAAAAAAAAAAAAAAAAAAAAAACA3///w==");
+    let one = OcspRequest::from_der(&request.unwrap()).unwrap();
+    for (count, is_parsed) in [(40, true), (50, false)] {
+        let mut many = one.clone();
+        many.tbs_request.request_list = vec![one.tbs_request.request_list[0].clone(); count];
+        let text = BASE64.encode(many.to_der().unwrap());
+        let routed = route(&format!("/v1/pki/ocsp/{text}"), Printable::Only);
+        assert_eq!(matches!(routed, Route::Api(_)), is_parsed, "{}", text.len());
     }
 }

@@ -190,3 +190,11 @@ fn a_batch_in_a_string_is_counted_before_it_is_parsed() {
     write(&server, "encrypt/a", &batch(2)).unwrap();
     assert!(refused(&server, "encrypt/a", &batch(5001)).contains("more than 10000 members"));
 }
+
+#[test]
+fn a_long_template_of_a_certificate_request_is_not_parsed() {
+    let server = server();
+    write(&server, "keys/a", &json!({"type": "ecdsa-p256"})).unwrap();
+    let said = refused(&server, "keys/a/csr", &json!({ "csr": "a".repeat(16_385) }));
+    assert!(said.contains("csr has more than 16384 bytes"), "{said}");
+}
