@@ -10,7 +10,7 @@ use pgp::armor::{BlockType, Dearmor};
 use pgp::bytes::Bytes;
 use pgp::composed::{Deserializable as _, MessageBuilder, SignedPublicKey, SignedPublicSubKey};
 use pgp::crypto::sym::SymmetricKeyAlgorithm;
-use pgp::packet::{KeyFlags, PacketParser, PublicKey, Signature, SignatureType};
+use pgp::packet::{KeyFlags, PacketParser, PublicKey, PublicSubkey, Signature, SignatureType};
 use pgp::types::{EncryptionKey, KeyDetails as _, SignedUser, Tag};
 use rand_core_06::{CryptoRng, RngCore};
 use tokio::sync::Semaphore;
@@ -18,12 +18,13 @@ use zeroize::Zeroizing;
 
 use crate::rng::Rng;
 
-/// Someone's public key, which can encrypt.
+/// Someone's public key, which can encrypt. No signatures, on purpose: parsed, they can take forty times their bytes,
+/// and whoever begins a rekey needs no token.
 #[derive(Clone)]
 pub struct PgpKey {
-    certificate: SignedPublicKey,
-    /// Of the subkeys, the one that is encrypted for; `None`: the primary key.
-    subkey: Option<usize>,
+    primary: PublicKey,
+    /// The one that is encrypted for; `None`: the primary key.
+    subkey: Option<PublicSubkey>,
 }
 
 impl PgpKey {
@@ -52,8 +53,8 @@ impl PgpKey {
         check_subkeys(&bytes)?;
         let certificate =
             SignedPublicKey::from_bytes(bytes.as_slice()).map_err(|_| PgpError::Certificate)?;
-        let subkey = encryption_key(&certificate, now)?;
-        Ok(Self { certificate, subkey })
+        let subkey = encryption_key(&certificate, now)?.cloned();
+        Ok(Self { primary: certificate.primary_key, subkey })
     }
 
     /// Several, in a thread of their own. One such call is at work at a time: whoever may ask for
@@ -81,7 +82,7 @@ impl PgpKey {
     /// Of the primary key, in lower case.
     pub fn fingerprint(&self) -> String {
         let mut text = String::new();
-        for byte in self.certificate.fingerprint().as_bytes() {
+        for byte in self.primary.fingerprint().as_bytes() {
             for digit in [byte >> 4, byte & 0xf] {
                 text.extend(char::from_digit(digit.into(), 16));
             }
@@ -94,9 +95,9 @@ impl PgpKey {
     /// # Errors
     /// Where the key is of a kind that cannot encrypt.
     pub fn encrypt(&self, rng: &dyn Rng, plaintext: &[u8]) -> Result<Vec<u8>, PgpError> {
-        match self.subkey.and_then(|index| self.certificate.public_subkeys.get(index)) {
+        match &self.subkey {
             Some(subkey) => encrypt(rng, subkey, plaintext),
-            None => encrypt(rng, &self.certificate, plaintext),
+            None => encrypt(rng, &self.primary, plaintext),
         }
     }
 }
@@ -140,16 +141,19 @@ fn check_subkeys(bytes: &[u8]) -> Result<(), PgpError> {
 
 /// The newest subkey for encryption whose binding holds and has not ended, else the primary key
 /// where it may encrypt.
-fn encryption_key(certificate: &SignedPublicKey, now: u64) -> Result<Option<usize>, PgpError> {
+fn encryption_key(
+    certificate: &SignedPublicKey,
+    now: u64,
+) -> Result<Option<&PublicSubkey>, PgpError> {
     let mut check = Check { primary: &certificate.primary_key, now, left: CHECKS_MAX };
     let flags = check.primary(certificate)?;
     let subkeys = certificate.public_subkeys.iter().enumerate();
     let mut subkeys: Vec<_> =
         subkeys.filter(|(_, subkey)| subkey.key.algorithm().can_encrypt()).collect();
     subkeys.sort_by_key(|(index, subkey)| Reverse((subkey.key.created_at().as_secs(), *index)));
-    for (index, subkey) in subkeys {
+    for (_, subkey) in subkeys {
         if check.fits(subkey)? {
-            return Ok(Some(index));
+            return Ok(Some(&subkey.key));
         }
     }
     let may = flags.as_ref().is_none_or(for_encryption);
