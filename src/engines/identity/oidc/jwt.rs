@@ -26,7 +26,8 @@ pub(super) struct Jwt<'t> {
     algorithm: String,
     message: &'t str,
     signature: Vec<u8>,
-    claims: Map<String, Value>,
+    /// Parsed once they are known to be ours: a stranger's could take a hundred times their bytes.
+    claims: Vec<u8>,
 }
 
 impl<'t> Jwt<'t> {
@@ -38,18 +39,18 @@ impl<'t> Jwt<'t> {
         let (header, claims) = message.split_once('.').ok_or("a signed token has three parts")?;
         let decode =
             |part: &str| URL_SAFE_NO_PAD.decode(part).map_err(|_| "a part is no base64url");
-        let object = |bytes: Vec<u8>| {
-            serde_json::from_slice::<Map<String, Value>>(&bytes)
-                .map_err(|_| "a part is no JSON object")
-        };
-        let header = object(decode(header)?)?;
+        if header.len() > HEADER_BYTES_MAX {
+            return Err("its header is too long");
+        }
+        let header: Map<String, Value> =
+            serde_json::from_slice(&decode(header)?).map_err(|_| "a part is no JSON object")?;
         let text = |name: &str| header.get(name).and_then(Value::as_str).unwrap_or_default();
         Ok(Self {
             kid: text("kid").to_owned(),
             algorithm: text("alg").to_owned(),
             message,
             signature: decode(signature)?,
-            claims: object(decode(claims)?)?,
+            claims: decode(claims)?,
         })
     }
 
@@ -58,6 +59,25 @@ impl<'t> Jwt<'t> {
     pub(super) fn verify(self, key: &PublicKey) -> Option<Map<String, Value>> {
         let is_good =
             self.algorithm == key.algorithm && key.verify(self.message.as_bytes(), &self.signature);
-        is_good.then_some(self.claims)
+        is_good.then(|| serde_json::from_slice(&self.claims).ok()).flatten()
+    }
+}
+
+/// In base64. Ours have an algorithm and a key's id.
+const HEADER_BYTES_MAX: usize = 4096;
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn little_of_a_token_is_parsed_before_its_signature_is_checked() {
+        let parse = |header: &str, claims: &str| {
+            let [header, claims] = [header, claims].map(|part| URL_SAFE_NO_PAD.encode(part));
+            Jwt::parse(&format!("{header}.{claims}.")).err()
+        };
+        assert_eq!(parse("{}", "no JSON"), None);
+        let long = format!("{{{}}}", " ".repeat(4096));
+        assert_eq!(parse(&long, "{}"), Some("its header is too long"));
     }
 }
