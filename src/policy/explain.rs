@@ -10,7 +10,7 @@ use super::capability::Capability;
 use super::parse::{PathRules, Policy};
 use super::pattern::Pattern;
 use crate::clock::Timestamp;
-use crate::request::Identity;
+use crate::request::{Identity, abridge};
 
 /// The answer.
 #[derive(Debug, PartialEq)]
@@ -68,21 +68,18 @@ pub fn explain(
     let (mut sources, mut outranked, mut dropped) = (Vec::new(), Vec::new(), Vec::new());
     for policy in policies {
         for rules in &policy.rules {
-            let Some(resolved) = resolve(policy, rules, identity, now) else {
-                dropped.push(source(policy, rules));
-                continue;
+            let list = match resolve(policy, rules, identity, now) {
+                None => &mut dropped,
+                Some(resolved) if pattern == Some(resolved.written()) => &mut sources,
+                Some(resolved) if resolved.matches(question.path) => &mut outranked,
+                Some(resolved) if bare.is_some_and(|bare| resolved.matches(bare)) => &mut outranked,
+                Some(_) => continue,
             };
-            if pattern.as_deref() == Some(resolved.written().as_str()) {
-                sources.push(source(policy, rules));
-            } else if resolved.matches(question.path)
-                || bare.is_some_and(|bare| resolved.matches(bare))
-            {
-                outranked.push(source(policy, rules));
+            // Each costs a pass over the policy.
+            if list.len() < SOURCES_MAX {
+                list.push(source(policy, rules));
             }
         }
-    }
-    for list in [&mut sources, &mut outranked, &mut dropped] {
-        list.truncate(SOURCES_MAX);
     }
     Explanation { refusal: verdict.refusal, pattern, sources, outranked, dropped, needed }
 }
@@ -111,7 +108,7 @@ fn source(policy: &Policy, rules: &PathRules) -> Source {
     // Several may stand on one line.
     let quoted = text.find(&format!("{:?}", rules.path));
     let start = quoted.and_then(|at| text.get(..at)?.rfind("path")).unwrap_or_default();
-    let text = stanza(text.get(start..).unwrap_or_default());
+    let text = abridge(stanza(text.get(start..).unwrap_or_default()));
     Source {
         policy: policy.name.clone(),
         path: rules.path.clone(),

@@ -76,12 +76,12 @@ pub struct Permissions {
     pub allowed_parameters: Parameters,
     pub denied_parameters: Parameters,
     /// In lower case.
-    pub required_parameters: Vec<String>,
+    pub required_parameters: BTreeSet<String>,
     /// Zero: none.
     pub min_wrapping_ttl: Duration,
     /// Zero: none.
     pub max_wrapping_ttl: Duration,
-    pub mfa_methods: Vec<String>,
+    pub mfa_methods: BTreeSet<String>,
     /// Others have to agree to each request.
     pub control_group: bool,
     /// Most keys that one listing may return.
@@ -111,12 +111,13 @@ impl Policy {
         let text = decoded(text)?;
         let mut policy = Self { name: name.to_owned(), ..Self::default() };
         let body = hcl::parse(&text).map_err(|error| PolicyError(error.to_string()))?;
+        let mut path_bytes = 0;
         for item in body.items {
             let line = item.line;
             match key(&item) {
                 "name" if item.keys.len() == 1 => {}
                 "path" => {
-                    for stanza in stanzas(item)? {
+                    for stanza in stanzas(item, &mut path_bytes)? {
                         policy.add(stanza)?;
                     }
                 }
@@ -161,10 +162,10 @@ pub fn format(text: &str) -> Result<String, PolicyError> {
     let text = Policy::parse("", text)?.text;
     let mut body = hcl::parse(&text).map_err(|error| PolicyError(error.to_string()))?;
     if hcl::is_json(&text) {
-        let mut items = Vec::new();
+        let (mut items, mut path_bytes) = (Vec::new(), 0);
         for item in std::mem::take(&mut body.items) {
             if key(&item) == "path" {
-                let stanzas = stanzas(item)?.into_iter();
+                let stanzas = stanzas(item, &mut path_bytes)?.into_iter();
                 items.extend(stanzas.map(|s| Item::block("path", s.path, s.body, s.line)));
             } else {
                 items.push(item);
@@ -196,13 +197,15 @@ struct Stanza {
 }
 
 /// `path "a" { … }`, or what JSON makes of it: an object or a list of objects, by path, each
-/// again an object or a list of them.
-fn stanzas(item: Item) -> Result<Vec<Stanza>, PolicyError> {
+/// again an object or a list of them. `path_bytes`: of all stanzas of the policy so far.
+fn stanzas(item: Item, path_bytes: &mut usize) -> Result<Vec<Stanza>, PolicyError> {
     let line = item.line;
     let mut stanzas = Vec::new();
     let mut labels = item.keys.into_iter().skip(1);
     match (labels.next(), labels.next()) {
-        (Some(label), None) => push_stanzas(&mut stanzas, &label.text, item.node, line)?,
+        (Some(label), None) => {
+            push_stanzas(&mut stanzas, path_bytes, &label.text, item.node, line)?
+        }
         (Some(_), Some(label)) => {
             let message =
                 format!("unexpected {:?} on line {line}: a path is one string", label.text);
@@ -213,7 +216,7 @@ fn stanzas(item: Item) -> Result<Vec<Stanza>, PolicyError> {
             for body in objects(item.node).ok_or(PolicyError(message))? {
                 for inner in body.items {
                     let (path, line) = (key(&inner).to_owned(), inner.line);
-                    push_stanzas(&mut stanzas, &path, inner.node, line)?;
+                    push_stanzas(&mut stanzas, path_bytes, &path, inner.node, line)?;
                 }
             }
         }
@@ -223,6 +226,7 @@ fn stanzas(item: Item) -> Result<Vec<Stanza>, PolicyError> {
 
 fn push_stanzas(
     stanzas: &mut Vec<Stanza>,
+    path_bytes: &mut usize,
     path: &str,
     node: Node,
     line: usize,
@@ -231,6 +235,12 @@ fn push_stanzas(
     let bodies = objects(node).ok_or_else(|| {
         PolicyError(format!("path {path:?}: expected an object, found {found} on line {line}"))
     })?;
+    // Each object of a list gets a copy of the path, which is written once.
+    *path_bytes = path_bytes.saturating_add(path.len().saturating_mul(bodies.len()));
+    if *path_bytes > TEXT_BYTES_MAX {
+        let message = format!("the paths of all rules have more than {TEXT_BYTES_MAX} bytes");
+        return Err(PolicyError(message));
+    }
     stanzas.extend(bodies.into_iter().map(|body| Stanza { path: path.to_owned(), body, line }));
     Ok(())
 }
@@ -334,11 +344,11 @@ fn attribute(rules: &mut PathRules, name: &str, item: Item) -> Result<(), String
         }
         "required_parameters" => {
             let names = strings(name, &item)?.into_iter().map(|name| name.to_lowercase());
-            merge_names(&mut permissions.required_parameters, names);
+            permissions.required_parameters.extend(names);
         }
         "min_wrapping_ttl" => permissions.min_wrapping_ttl = duration(name, &item)?,
         "max_wrapping_ttl" => permissions.max_wrapping_ttl = duration(name, &item)?,
-        "mfa_methods" => merge_names(&mut permissions.mfa_methods, strings(name, &item)?),
+        "mfa_methods" => permissions.mfa_methods.extend(strings(name, &item)?),
         "control_group" => match item.node {
             Node::Object(_) => permissions.control_group = true,
             other => return Err(unexpected(name, line, "an object", &other)),
@@ -367,12 +377,6 @@ pub(super) fn merge_parameters(into: &mut Parameters, from: &Parameters) {
             Some(known) => known.extend(values.iter().cloned()),
         }
     }
-}
-
-/// Adds those that are not there yet.
-pub(super) fn merge_names(into: &mut Vec<String>, from: impl IntoIterator<Item = String>) {
-    let mut known: BTreeSet<String> = into.iter().cloned().collect();
-    into.extend(from.into_iter().filter(|name| known.insert(name.clone())));
 }
 
 fn capability_of(name: &str, line: usize) -> Result<Capability, String> {

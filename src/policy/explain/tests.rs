@@ -111,3 +111,12 @@ fn plain_matching_agrees_with_the_index() {
         assert_eq!(told.refusal.is_none(), expected, "{pattern} {path}");
     }
 }
+
+#[test]
+fn few_stanzas_are_told_and_little_of_each() {
+    let first = format!("path \"a\" {{ comment = \"{}\" }}", "x".repeat(20_000));
+    let told =
+        ask(&[&(first + &" path \"a\" {}".repeat(60))], Operation::Read, "a", &Params::new());
+    assert_eq!(told.sources.len(), 50);
+    assert!(told.sources.iter().all(|source| source.text.len() < 17_000));
+}

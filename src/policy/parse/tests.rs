@@ -125,10 +125,10 @@ fn every_attribute_is_read() {
         json!({"foo": ["a", 1, true, ["b"]], "*": []})
     );
     assert_eq!(json!(permissions.denied_parameters), json!({"bar": []}));
-    assert_eq!(permissions.required_parameters, ["foo", "baz"]);
+    assert_eq!(Vec::from_iter(&permissions.required_parameters), ["baz", "foo"]);
     assert_eq!(permissions.min_wrapping_ttl, Duration::from_secs(90));
     assert_eq!(permissions.max_wrapping_ttl, Duration::from_secs(3600));
-    assert_eq!(permissions.mfa_methods, ["totp"]);
+    assert_eq!(Vec::from_iter(&permissions.mfa_methods), ["totp"]);
     assert!(permissions.control_group);
     assert_eq!(permissions.pagination_limit, Some(10));
     assert_eq!(rule.expiration, Timestamp::parse_rfc3339("2030-01-02T03:04:05Z"));
@@ -410,4 +410,22 @@ proptest! {
         drop(Policy::parse("p", &cut));
         drop(Policy::parse("p", &std::format!("{{\"path\": {text}")));
     }
+}
+
+#[test]
+fn a_path_counts_once_for_each_rule_that_it_is_copied_to() {
+    let of = |rules| json!({ "a".repeat(4096): vec![json!({}); rules] });
+    let text = |first, second| json!({ "path": [of(first), of(second)] }).to_string();
+    assert_eq!(parse(&text(128, 128)).rules.len(), 256);
+    let error = Policy::parse("test", &text(128, 129)).unwrap_err().to_string();
+    assert!(error.ends_with("the paths of all rules have more than 1048576 bytes"), "{error}");
+}
+
+/// Were each line to go through all names, this would not end in any test's time.
+#[test]
+fn many_names_and_many_lines_of_names_are_parsed() {
+    let names: Vec<String> = (0..50_000).map(|number| number.to_string()).collect();
+    let rule =
+        stanza(&format!("mfa_methods={} {}", json!(names), "mfa_methods=[] ".repeat(35_000)));
+    assert_eq!(rule.permissions.mfa_methods.len(), names.len());
 }
