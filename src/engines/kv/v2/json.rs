@@ -14,13 +14,10 @@ pub(super) fn merge_patch(target: &mut Value, patch: Value) {
     let Value::Object(members) = target else {
         return;
     };
-    for (name, value) in patch {
-        if value.is_null() {
-            // Keeps the order of those that stay.
-            members.shift_remove(&name);
-        } else {
-            merge_patch(members.entry(name).or_insert(Value::Null), value);
-        }
+    // In one pass: to keep the order, each removal by itself would move all that follow.
+    members.retain(|name, _| !patch.get(name).is_some_and(Value::is_null));
+    for (name, value) in patch.into_iter().filter(|(_, value)| !value.is_null()) {
+        merge_patch(members.entry(name).or_insert(Value::Null), value);
     }
 }
 

@@ -46,3 +46,13 @@ fn subkeys_show_no_value() {
     assert_eq!(subkeys(&Value::Null, 0), Value::Null);
     assert_eq!(subkeys(&serde_json::json!({}), 0).to_string(), "{}");
 }
+
+/// Were each removal to move all that follow, this would not end in any test's time.
+#[test]
+fn a_patch_takes_away_many_members_and_the_others_keep_their_order() {
+    let members = |value: Value| (0..300_000).map(move |name| (name.to_string(), value.clone()));
+    let kept = ["b", "a"].map(|name| (name.to_owned(), Value::Bool(true)));
+    let mut target = members(Value::Bool(true)).chain(kept).collect();
+    merge_patch(&mut target, members(Value::Null).collect());
+    assert_eq!(target.to_string(), r#"{"b":true,"a":true}"#);
+}
