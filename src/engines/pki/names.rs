@@ -1,6 +1,42 @@
 //! Which names a role allows: Vault's rules, in Vault's order.
 
+use super::der::GeneralName;
 use super::role::Role;
+use crate::request::Error;
+
+/// Each name and each other text that is asked for is compared with all that the role lists.
+///
+/// # Errors
+/// [`Error::BadRequest`] where that would be more than [`COMPARISONS_MAX`].
+pub(super) fn check_effort<'t>(
+    role: &Role,
+    names: &'t [GeneralName],
+    texts: impl Iterator<Item = &'t String>,
+) -> Result<(), Error> {
+    let pieces = |text: &String| 1 + text.len() / PIECE_BYTES;
+    let of_name = |name: &GeneralName| match name {
+        GeneralName::Dns(text)
+        | GeneralName::Email(text)
+        | GeneralName::Other(_, text)
+        | GeneralName::Uri(text) => pieces(text),
+        GeneralName::Ip(_) => 1,
+    };
+    let asked: usize = names.iter().map(of_name).chain(texts.map(pieces)).sum();
+    let lists = [
+        &role.allowed_domains,
+        &role.allowed_ip_sans_cidr,
+        &role.allowed_other_sans,
+        &role.allowed_serial_numbers,
+        &role.allowed_uri_sans,
+        &role.allowed_user_ids,
+    ];
+    if asked.saturating_mul(lists.into_iter().flatten().map(pieces).sum()) > COMPARISONS_MAX {
+        return Err(Error::bad_request(
+            "too many names for a role that lists so many: ask for fewer, or shorten its lists",
+        ));
+    }
+    Ok(())
+}
 
 /// Whether a role allows a host's name or an address of e-mail. `display_name` is the caller's.
 pub(super) fn is_allowed(role: &Role, name: &str, display_name: &str) -> bool {
@@ -115,3 +151,9 @@ pub(super) fn glob(pattern: &str, text: &str) -> bool {
     }
     rest.ends_with(last)
 }
+
+/// For one request, on a thread that serves others too.
+const COMPARISONS_MAX: usize = 1 << 20;
+
+/// A longer text counts as several.
+const PIECE_BYTES: usize = 256;

@@ -186,6 +186,8 @@ fn wanted(
         })?;
         names.push(GeneralName::Other(oid, value));
     }
+    let texts = ask.user_ids.iter().flatten().chain(&ask.serial_number).chain([&common_name]);
+    names::check_effort(role, &names, texts)?;
     let display_name = call.caller.map(|caller| caller.display_name.as_str()).unwrap_or_default();
     let validates = !matches!(role.cn_validations.as_slice(), [only] if only == "disabled");
     if !common_name.is_empty() && validates {

@@ -1,5 +1,7 @@
 //! What a key may be used for, by the names that Vault (and Go) give it.
 
+use std::collections::BTreeSet;
+
 use super::der::{self, Extension, Oid};
 use super::role::Role;
 use crate::request::Error;
@@ -27,19 +29,12 @@ pub(super) fn extended(role: &Role) -> Result<Vec<Oid>, Error> {
         (role.email_protection_flag, "emailprotection"),
     ];
     let flags = flags.into_iter().filter(|(set, _)| *set).filter_map(|(_, name)| purpose(name));
-    let mut oids: Vec<Oid> = Vec::new();
     let named = role.ext_key_usage.iter().filter_map(|name| purpose(name));
-    for oid in flags.chain(named) {
-        if !oids.contains(&oid) {
-            oids.push(oid);
-        }
-    }
-    for text in &role.ext_key_usage_oids {
-        let oid = oid(text)?;
-        if !oids.contains(&oid) {
-            oids.push(oid);
-        }
-    }
+    let numbered = role.ext_key_usage_oids.iter().map(|text| oid(text));
+    let mut oids: Vec<Oid> =
+        flags.chain(named).map(Ok).chain(numbered).collect::<Result<_, _>>()?;
+    let mut seen = BTreeSet::new();
+    oids.retain(|oid| seen.insert(oid.clone()));
     Ok(oids)
 }
 

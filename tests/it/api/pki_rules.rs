@@ -258,3 +258,30 @@ fn malformed_empty_or_repeated_name_constraints_of_a_request_are_not_signed() {
         assert_eq!(extension(&write(&server, "root/sign-intermediate", &ask), "2.5.29.30"), good);
     }
 }
+
+#[test]
+fn names_that_would_take_too_long_to_judge_are_refused() {
+    let server = ready();
+    let role = json!({
+        "allowed_domains": vec!["example.com"; 2000], "allow_subdomains": true,
+        "allowed_user_ids": "*", "key_type": "ec", "ttl": 60,
+    });
+    write(&server, "roles/wide", &role);
+    for field in ["alt_names", "user_ids"] {
+        let ask = |count| json!({"common_name": HOST, field: vec!["b.example.com"; count]});
+        write(&server, "issue/wide", &ask(500));
+        assert!(refused(&server, "issue/wide", &ask(600)).contains("too many names"), "{field}");
+    }
+}
+
+#[test]
+fn a_purpose_is_there_once_and_where_it_was_first_named() {
+    let server = ready();
+    let oids = ["1.2.4", "1.3.6.1.5.5.7.3.1", "1.2.3", "1.2.4"];
+    let ask = json!({
+        "csr": csr(|_| {}),
+        "ext_key_usage": "ServerAuth", "ext_key_usage_oids": oids, "ttl": 60,
+    });
+    let expected = [48, 18, 6, 8, 43, 6, 1, 5, 5, 7, 3, 1, 6, 2, 42, 4, 6, 2, 42, 3];
+    assert_eq!(extension(&write(&server, "sign-verbatim", &ask), "2.5.29.37"), expected);
+}
