@@ -224,3 +224,43 @@ fn what_travels_with_a_secret_is_judged_at_its_new_path() {
         );
     }
 }
+
+#[test]
+fn a_rule_about_versions_holds_for_a_version_that_is_asked_for_by_its_time() {
+    let server = Server::new();
+    server.mount("kv/", "kv", &[("version", "2")]);
+    server.write("kv/data/a", &json!({"data": {"x": 1}})).unwrap();
+    for (rule, may) in [
+        ("", true),
+        ("denied_parameters { other = [] }", true),
+        ("denied_parameters { version = [] }", false),
+        (r#"denied_parameters { version = ["1"] }"#, false),
+        (r#"allowed_parameters { version = ["0"] "*" = [] }"#, false),
+        (r#"allowed_parameters { version = [] "*" = [] }"#, true),
+        (r#"allowed_parameters { version = ["0"] as_of = [] }"#, true),
+    ] {
+        let token = token(&server, &[("kv/*", &format!("{ALLOW} {rule}"))]);
+        for path in ["kv/data/a", "kv/subkeys/a"] {
+            let read = |params| server.send(Operation::Read, path, &params, &token);
+            assert!(read(json!({})).is_ok(), "{rule}");
+            assert_eq!(read(json!({"as_of": "0s"})).is_ok(), may, "{rule}");
+        }
+    }
+}
+
+#[test]
+fn parameters_that_would_take_too_long_to_judge_are_refused() {
+    let server = server();
+    let values = json!(vec!["no"; 2000]);
+    let rule = format!("{ALLOW} denied_parameters {{ x = {values} y = {values} }}");
+    let token = token(&server, &[("cubbyhole/a", &rule)]);
+    for (params, may) in [
+        (json!({"x": "a,".repeat(10), "other": "a,".repeat(600)}), true),
+        (json!({"x": "a,".repeat(600)}), false),
+        (json!({"X": vec!["a"; 600]}), false),
+        (json!({"x": "a".repeat(600 * 256)}), false),
+        (json!({"x": "a,".repeat(300), "y": "a,".repeat(300)}), false),
+    ] {
+        assert_eq!(may_write(&server, &token, "cubbyhole/a", &params), may);
+    }
+}

@@ -1,6 +1,6 @@
 //! Secrets on their way from one path to another, of either version.
 
-use serde_json::{Map, Value, json};
+use serde_json::{Map, Value};
 
 use super::v2::Whole;
 use super::{is_versioned, unversioned_key};
@@ -55,26 +55,30 @@ impl Carried {
         }
     }
 
-    /// What requests would send that write it at a mount like this: policies may look at it.
-    ///
-    /// # Errors
-    /// Where a record is damaged.
-    pub fn written_as(&self, target: &MountEntry) -> Result<Vec<Params>, Error> {
-        let parse = |data: &Secret<Vec<u8>>| {
-            serde_json::from_slice::<Value>(data.expose()).map_err(|error| Error::damaged(&error))
-        };
-        let values = match &self.0 {
-            Kind::Plain(data) => vec![parse(data)?],
+    /// What requests would send that write it at a mount like this: policies may look at it. One at a time: parsed,
+    /// a version may take forty times its bytes. An error is of a damaged record.
+    pub fn written_as(&self, target: &MountEntry) -> impl Iterator<Item = Result<Params, Error>> {
+        let texts: Vec<&[u8]> = match &self.0 {
+            Kind::Plain(data) => vec![data.expose()],
             // Even without versions it takes the path.
-            Kind::Versioned(whole) if whole.data().next().is_none() => vec![json!({})],
-            Kind::Versioned(whole) => whole.data().map(parse).collect::<Result<_, _>>()?,
+            Kind::Versioned(whole) if whole.data().next().is_none() => vec![b"{}"],
+            Kind::Versioned(whole) => whole.data().map(|data| data.expose().as_slice()).collect(),
         };
         let is_versioned = is_versioned(target);
-        let params = values.into_iter().map(|value| match value {
-            Value::Object(params) if !is_versioned => params,
-            value => Map::from_iter([("data".to_owned(), value)]),
-        });
-        Ok(params.collect())
+        texts.into_iter().map(move |text| {
+            match serde_json::from_slice(text).map_err(|error| Error::damaged(&error))? {
+                Value::Object(params) if !is_versioned => Ok(params),
+                value => Ok(Map::from_iter([("data".to_owned(), value)])),
+            }
+        })
+    }
+
+    /// Numbers of the versions that it has values of, but for the newest: a policy may keep a reader from them.
+    pub fn earlier_versions(&self) -> Vec<u64> {
+        match &self.0 {
+            Kind::Plain(_) => Vec::new(),
+            Kind::Versioned(whole) => whole.earlier_versions().collect(),
+        }
     }
 
     /// What a request would send that writes its metadata; `None` where it has none.

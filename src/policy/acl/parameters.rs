@@ -18,6 +18,15 @@ pub(super) fn refusal(permissions: &Permissions, params: &Params) -> Option<Refu
         }
     }
     let (allowed, denied) = (&permissions.allowed_parameters, &permissions.denied_parameters);
+    if allowed.is_empty() && denied.is_empty() {
+        return None;
+    }
+    if let Some(name) = too_costly(permissions, params) {
+        return Some(Refusal::ParameterNotAllowed(name.clone()));
+    }
+    if params.contains_key(AS_OF) && limits_version(permissions) && !allowed.contains_key(AS_OF) {
+        return Some(Refusal::ParameterNotAllowed(AS_OF.to_owned()));
+    }
     for (name, value) in params {
         // Its values do not matter: as in Vault.
         if denied.contains_key(ANY) {
@@ -43,6 +52,41 @@ pub(super) fn refusal(permissions: &Permissions, params: &Params) -> Option<Refu
     None
 }
 
+/// Policies that were written for Vault keep a reader from earlier values by `version` alone.
+fn limits_version(permissions: &Permissions) -> bool {
+    permissions.denied_parameters.contains_key(VERSION)
+        || permissions.allowed_parameters.get(VERSION).is_some_and(|values| !values.is_empty())
+}
+
+/// The parameter with which more than [`COMPARISONS_MAX`] would be made: each piece of its value meets each of the rule's.
+fn too_costly<'p>(permissions: &Permissions, params: &'p Params) -> Option<&'p String> {
+    let mut comparisons = 0_usize;
+    for (name, value) in params {
+        let lower = name.to_lowercase();
+        let lists = [&permissions.allowed_parameters, &permissions.denied_parameters];
+        let known: usize =
+            lists.iter().filter_map(|list| list.get(&lower)).flatten().map(pieces).sum();
+        if known > 0 {
+            comparisons = comparisons.saturating_add(known.saturating_mul(pieces(value)));
+        }
+        if comparisons > COMPARISONS_MAX {
+            return Some(name);
+        }
+    }
+    None
+}
+
+/// One for each value within it, for each comma, and for [`PIECE_BYTES`] of text.
+fn pieces(value: &Value) -> usize {
+    1 + match value {
+        Value::String(text) => text.len() / PIECE_BYTES + text.matches(',').count(),
+        Value::Number(number) => number.as_str().len() / PIECE_BYTES,
+        Value::Array(elements) => elements.iter().map(pieces).sum(),
+        Value::Object(members) => members.values().map(pieces).sum(),
+        Value::Null | Value::Bool(_) => 0,
+    }
+}
+
 /// By `pagination_limit`, as in OpenBao.
 pub(super) fn refusal_of_page(permissions: &Permissions, params: &Params) -> Option<Refusal> {
     let (most, name) = (permissions.pagination_limit?, LIMIT.to_owned());
@@ -61,6 +105,16 @@ pub(super) fn limit(params: &Params) -> Option<u64> {
 }
 
 const LIMIT: &str = "limit";
+
+const VERSION: &str = "version";
+
+/// Chooses a version of a secret by its time; Vault has no such parameter.
+const AS_OF: &str = "as_of";
+
+/// For one request, on a thread that serves others too.
+const COMPARISONS_MAX: usize = 1 << 20;
+
+const PIECE_BYTES: usize = 256;
 
 /// The name that stands for every parameter.
 const ANY: &str = "*";

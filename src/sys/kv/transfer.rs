@@ -66,6 +66,7 @@ fn transfer(call: &mut Call<'_, Node>, input: &Transfer, source: Source) -> Resu
     for Move { from: path, to: target } in moves {
         demand_source(&grants, &from.entry, &path, source)?;
         let mut carried = take(call, &from.entry, &path, (source, data))?;
+        demand_versions(&grants, &from.entry, &path, &carried)?;
         if carried.has_deleted(call.now) {
             let api = kv::api_path(&from.entry, Part::Undelete, &path);
             demand(&grants, Operation::Update, &api, &Params::new())?;
@@ -153,6 +154,26 @@ fn demand_source(
     Ok(())
 }
 
+/// Whoever takes them along could read them at their new path.
+fn demand_versions(
+    grants: &Grants,
+    entry: &MountEntry,
+    path: &str,
+    carried: &Carried,
+) -> Result<(), Error> {
+    let api = kv::api_path(entry, Part::Data, path);
+    for number in carried.earlier_versions() {
+        let params = Params::from_iter([("version".to_owned(), number.to_string().into())]);
+        if !grants.allows(Operation::Read, &api, &params) {
+            return Err(Error::Forbidden(format!(
+                "permission denied: this needs `read` on {api:?} with `version={number}`; nothing \
+                 was written"
+            )));
+        }
+    }
+    Ok(())
+}
+
 fn demand_target(
     grants: &Grants,
     entry: &MountEntry,
@@ -160,8 +181,8 @@ fn demand_target(
     carried: &Carried,
 ) -> Result<(), Error> {
     let api = |part| kv::api_path(entry, part, path);
-    for params in carried.written_as(entry)? {
-        demand(grants, Operation::Create, &api(Part::Data), &params)?;
+    for params in carried.written_as(entry) {
+        demand(grants, Operation::Create, &api(Part::Data), &params?)?;
     }
     if carried.rotates().is_some() {
         rotation::demand_all(grants, entry, path, &rotation::CHANGES)?;

@@ -282,3 +282,27 @@ fn a_copy_makes_no_more_directories_than_a_bound() {
     let said = line(server.write("sys/kv/copy", &params));
     assert!(said.starts_with("error too many new directories"), "{said}");
 }
+
+#[test]
+fn who_may_read_the_newest_version_alone_takes_no_earlier_one_along() {
+    let server = server();
+    server.write("kv/data/a", &json!({"data": {"at": "newer"}})).unwrap();
+    let all = r#"capabilities = ["create", "read", "delete"]"#;
+    for rule in ["denied_parameters { version = [] }", r#"allowed_parameters { version = ["0"] }"#]
+    {
+        let policy = format!(r#"path "*" {{ {all} }} path "kv/data/*" {{ {all} {rule} }}"#);
+        let token = token(&server, &policy);
+        for path in ["sys/kv/copy", "sys/kv/move"] {
+            let said =
+                line(server.send(Update, path, &json!({"from": "kv/a", "to": "other/a"}), &token));
+            assert!(
+                said.contains("permission denied") && said.contains("`version=1`"),
+                "{rule}: {said}"
+            );
+        }
+        // It has one version.
+        let params = json!({"from": "kv/app-x", "to": "other/x"});
+        server.send(Update, "sys/kv/copy", &params, &token).unwrap();
+        server.delete("other/metadata/x").unwrap();
+    }
+}

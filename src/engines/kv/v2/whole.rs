@@ -81,6 +81,10 @@ impl Whole {
         self.data.values()
     }
 
+    pub(in super::super) fn earlier_versions(&self) -> impl Iterator<Item = u64> {
+        self.data.keys().copied().filter(|number| *number != self.secret.current_version)
+    }
+
     /// What a request would send that writes its metadata.
     pub(in super::super) fn metadata(&self) -> Params {
         let Secret { max_versions, cas_required, delete_version_after, .. } = self.secret;
