@@ -34,15 +34,16 @@ fn header<'r>(request: &'r Request, name: &str) -> Option<&'r str> {
     request.headers.get(name)?.first().map(String::as_str)
 }
 
-/// Whoever copies a secret from another path must be allowed to recover that one too: otherwise they
-/// would read what they may not. `base`: what the paths in `acl` are below.
+/// Whoever copies a secret from another path must be allowed to recover that one too, and to read it: they
+/// may be able to read the copy. `base`: what the paths in `acl` are below.
 pub(super) fn may_copy(acl: &Acl, base: &str, request: &Request) -> bool {
     let Some(source) = source(request) else { return true };
     let path = format!("{}{source}", request.namespace);
     let path = path.strip_prefix(base).unwrap_or_default();
-    let verdict =
-        acl.check(Operation::Recover, path, &Params::new(), request.wrap_ttl, Access::Ordinary);
-    verdict.is_allowed()
+    let may = |operation| {
+        acl.check(operation, path, &Params::new(), request.wrap_ttl, Access::Ordinary).is_allowed()
+    };
+    may(Operation::Recover) && (source == request.path || may(Operation::Read))
 }
 
 impl Pipeline {

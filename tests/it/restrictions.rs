@@ -264,3 +264,25 @@ fn parameters_that_would_take_too_long_to_judge_are_refused() {
         assert_eq!(may_write(&server, &token, "cubbyhole/a", &params), may);
     }
 }
+
+#[test]
+fn who_may_not_read_a_secret_recovers_it_in_its_place_only() {
+    let server = Server::new();
+    server.mount("kv/", "kv", &[("version", "1")]);
+    let (blind, seeing) =
+        (r#"capabilities = ["recover"]"#, r#"capabilities = ["read", "recover"]"#);
+    let token = token(&server, &[("kv/*", blind), ("kv/own/*", seeing)]);
+    for (source, path, is_denied) in
+        [("kv/x", "kv/own/x", true), ("kv/x", "kv/x", false), ("kv/own/y", "kv/own/x", false)]
+    {
+        let request = Request {
+            operation: Operation::Recover,
+            path: path.into(),
+            token: Some(Secret::new(token.clone()).into()),
+            headers: [("x-vault-recover-source-path".into(), vec![source.into()])].into(),
+            ..Request::default()
+        };
+        let outcome = server.block_on(server.pipeline.handle(&request));
+        assert_eq!(matches!(outcome, Err(Error::Denied)), is_denied, "{source}: {outcome:?}");
+    }
+}

@@ -196,7 +196,7 @@ fn what_may_be_recovered_in_one_namespace_is_no_source_in_another() {
     let (server, bob, entity) = server();
     set_mode(&server, "any");
     for (namespace, path) in [("", "kv/x"), ("a/", "kv/own/*")] {
-        let policy = format!(r#"path "{path}" {{ capabilities = ["recover"] }}"#);
+        let policy = format!(r#"path "{path}" {{ capabilities = ["read", "recover"] }}"#);
         write(&server, namespace, "sys/policies/acl/reads", &json!({ "policy": policy })).unwrap();
         group(&server, namespace, "all", &json!({ "member_entity_ids": [entity] }));
     }
