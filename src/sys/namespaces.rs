@@ -251,10 +251,18 @@ async fn unlock(call: &mut Call<'_, Node>, input: Unlock) -> Result<Reply, Error
         if digest(&input.unlock_key) != *kept {
             return Err(Error::bad_request("incorrect unlock key"));
         }
-    } else if call.caller.is_some_and(|caller| caller.has_sudo) {
-        reply = reply.warn("Namespace unlocked using sudo capabilities");
     } else {
-        return Err(Error::bad_request("without an unlock key, sudo is needed to unlock"));
+        let caller = call.caller.filter(|caller| caller.has_sudo);
+        let caller = caller
+            .ok_or_else(|| Error::bad_request("without an unlock key, sudo is needed to unlock"))?;
+        // Its own policies may grant sudo within it, and whoever is to be locked out may have written them.
+        if found.path == call.request.namespace && !caller.is_root {
+            return Err(Error::bad_request(
+                "without an unlock key, a namespace is unlocked from one above it: ask there, with \
+                 its name at the end of the path",
+            ));
+        }
+        reply = reply.warn("Namespace unlocked using sudo capabilities");
     }
     let unlocked = Namespace { lock: None, ..Namespace::clone(&found) };
     call.storage.core_of(&above, |core| NamespaceStore::new(core).put(&unlocked))?;

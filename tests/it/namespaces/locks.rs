@@ -105,3 +105,24 @@ fn a_body_names_no_namespace_to_lock_or_unlock() {
         server.write(&format!("{path}/a"), &json!({})).unwrap();
     }
 }
+
+#[test]
+fn sudo_that_a_namespace_grants_does_not_unlock_it() {
+    let server = Server::new();
+    make(&server, "a/");
+    make(&server, "a/b/");
+    let of_a = token(&server, "a/", ALL);
+    let unlock = |namespace, below, token| {
+        let path = format!("sys/namespaces/api-lock/unlock{below}");
+        line(server.send_in(namespace, Operation::Update, &path, &json!({}), token))
+    };
+    server.write("sys/namespaces/api-lock/lock/a/b", &json!({})).unwrap();
+    assert!(unlock("a/", "/b", &of_a).contains("unlocked using sudo"));
+    server.write("sys/namespaces/api-lock/lock/a", &json!({})).unwrap();
+    for below in ["", "/"] {
+        let said = unlock("a/", below, &of_a);
+        assert!(said.starts_with("40"), "{said}");
+        assert_eq!(data(server.read("sys/namespaces/a").unwrap())["locked"], true);
+    }
+    assert!(unlock("a/", "", &server.root).contains("unlocked using sudo"));
+}
