@@ -540,7 +540,7 @@ impl Imported {
         }
         let issuer = new_issuer(call, "", &key_id, der);
         issuer::save(call, &issuer)?;
-        certificate::stored(call, &facts.serial, der)?;
+        certificate::stored_unless_taken(call, &facts.serial, der)?;
         self.mapping.insert(issuer.id.clone(), key_id.into());
         self.issuers.push(issuer.id);
         Ok(())

@@ -73,6 +73,18 @@ pub(super) fn stored(call: &mut Call<'_>, serial: &[u8], der: &[u8]) -> Result<(
     call.storage.put(&format!("{CERTIFICATES}/{}", hyphens(serial)), &record)
 }
 
+/// For one whose serial number others have chosen: the certificate that has it here could not be revoked any more.
+pub(super) fn stored_unless_taken(
+    call: &mut Call<'_>,
+    serial: &[u8],
+    der: &[u8],
+) -> Result<(), Error> {
+    if call.storage.exists(&format!("{CERTIFICATES}/{}", hyphens(serial)))? {
+        return Ok(());
+    }
+    stored(call, serial, der)
+}
+
 /// From which second to which, within what role, mount and issuer allow.
 ///
 /// # Errors

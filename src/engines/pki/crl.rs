@@ -116,17 +116,20 @@ fn revoke_one(call: &mut Call<'_>, serial: &[u8], der: &[u8]) -> Result<Reply, E
     let is_stored = call.storage.exists(&path(CERTIFICATES, serial))?;
     // It may have been deleted because others have its key: what they sign counts for nothing.
     let former = if is_stored { issuer::former(call)? } else { Vec::new() };
+    let refusal = |one: &Issuer| {
+        Error::BadRequest(format!("adding issuer (id: {}) to its own CRL is not allowed", one.id))
+    };
+    let (issuers, encoded) = (issuer::all(call)?, BASE64.encode(der));
+    // As in Vault, that takes `issuer/{ref}/revoke`, and a policy for it: all below an issuer falls with it.
+    if let Some(itself) = issuers.iter().find(|one| one.certificate == encoded) {
+        return known.ok_or_else(|| refusal(itself));
+    }
     let mut found = None;
-    for one in issuer::all(call)?.into_iter().chain(former) {
+    for one in issuers.into_iter().chain(former) {
         let of_issuer = one.facts()?;
         if issuer::is_signed_by(der, &of_issuer) {
             if of_issuer.serial == facts.serial {
-                return known.ok_or_else(|| {
-                    Error::BadRequest(format!(
-                        "adding issuer (id: {}) to its own CRL is not allowed",
-                        one.id
-                    ))
-                });
+                return known.ok_or_else(|| refusal(&one));
             }
             found = Some(one);
             break;
@@ -178,9 +181,7 @@ fn enter(call: &mut Call<'_>, by: &Issuer, der: &[u8], at: Timestamp) -> Result<
             colons(serial)
         )));
     }
-    if !call.storage.exists(&path(CERTIFICATES, serial))? {
-        certificate::stored(call, serial, der)?;
-    }
+    certificate::stored_unless_taken(call, serial, der)?;
     // One record stands for all of this number, until the last is over.
     let not_after = known.map_or(facts.not_after, |known| known.not_after.max(facts.not_after));
     let revoked = Revoked { at, issuer_id: by.id.clone(), not_after };

@@ -328,3 +328,34 @@ fn the_default_issuer_does_not_answer_for_one_without_ocsp_signing() {
     write(&server, &issuer, &json!({"usage": "crl-signing"}));
     assert_eq!(raw(&server, &path), (Some(401), vec![0x30, 3, 10, 1, 6]));
 }
+
+#[test]
+fn an_issuer_of_the_mount_is_not_revoked_as_a_leaf_is() {
+    let server = ready();
+    let ask = json!({"common_name": "middle", "key_type": "ec"});
+    let made = write(&server, "intermediate/generate/internal", &ask);
+    let ask = json!({"csr": made["csr"], "common_name": "middle"});
+    let signed = write(&server, "root/sign-intermediate", &ask);
+    write(&server, "intermediate/set-signed", &json!({ "certificate": signed["certificate"] }));
+    for field in ["serial_number", "certificate"] {
+        let said = refused(&server, "revoke", &json!({ field: signed[field] }));
+        assert!(said.starts_with("adding issuer"), "{field}: {said}");
+    }
+    assert!(revoked(&server, "crl").is_empty());
+}
+
+#[test]
+fn an_imported_issuer_does_not_take_the_place_of_a_certificate_with_its_number() {
+    let server = ready();
+    let leaf = write(&server, "issue/web", &json!({"common_name": "a.example.com"}));
+    let (leaf_der, serial) = (der(&leaf["certificate"]), leaf["serial_number"].as_str().unwrap());
+    let mut params = rcgen::CertificateParams::default();
+    params.is_ca = rcgen::IsCa::Ca(rcgen::BasicConstraints::Unconstrained);
+    let number = X509Certificate::from_der(&leaf_der).unwrap().1.raw_serial().to_vec();
+    params.serial_number = Some(number.into());
+    let forged = params.self_signed(&rcgen::KeyPair::generate().unwrap()).unwrap();
+    write(&server, "issuers/import/cert", &json!({ "certificate": forged.pem() }));
+    assert_eq!(der(&read(&server, &format!("cert/{serial}"))["certificate"]), leaf_der);
+    write(&server, "revoke", &json!({ "serial_number": serial }));
+    assert_eq!(revoked(&server, "crl"), [serial]);
+}
