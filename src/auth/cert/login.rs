@@ -83,6 +83,7 @@ fn recognized(
     name: &str,
 ) -> Result<(String, Arc<Role>, Presented), Error> {
     let chain = &call.request.client_certificates;
+    let chain = chain.get(..CHAIN_MAX).unwrap_or(chain);
     let client = chain.first().ok_or_else(|| {
         Error::bad_request(
             "client certificate must be supplied: connect over TLS, and show one there",
@@ -187,3 +188,7 @@ const UNVERIFIED_NAMES_MAX: usize = 32;
 const UNKNOWN: &str = "invalid certificate or no client certificate supplied";
 
 const REFUSED: &str = "no chain matching all constraints could be found for this login certificate";
+
+/// Certificates of a client that are looked at: its own, the six intermediates that webpki follows, and a root. webpki tries
+/// them in every order before it checks a signature, and parses all anew at each step.
+const CHAIN_MAX: usize = 8;

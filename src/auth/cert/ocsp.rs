@@ -198,7 +198,12 @@ impl Question {
                 && one.cert_id.issuer_name_hash == self.id.issuer_name_hash
         });
         let ours = ours.ok_or("its answer is of another certificate")?;
-        let until = self.good_until(ours).ok_or("its answer is old")?;
+        let until = match (self.good_until(ours), &ours.cert_status) {
+            (Some(until), _) => until,
+            // As a failure, `ocsp_fail_open` would let it pass. It is asked for again as soon.
+            (None, CertStatus::Revoked(_)) => self.now.plus(FAILURE_PAUSE),
+            (None, _) => return Err("its answer is old"),
+        };
         match ours.cert_status {
             // It ages while it is kept. What was revoked stays so.
             CertStatus::Good(_) if self.age_max > 0 => {

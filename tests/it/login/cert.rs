@@ -559,3 +559,15 @@ fn authority_that_is_for_something_else_vouches_for_no_client() {
         assert!(refused.ends_with(why), "{why}: {refused}");
     }
 }
+
+#[test]
+fn no_more_of_a_chain_is_looked_at_than_a_path_can_need() {
+    let (server, ca) = (server("cert"), root("ca"));
+    role(&server, "r", &ca.pem(), &json!({}));
+    let (signer, other) = (issue(&ca, authority("signer")), root("other"));
+    let client = issue(&signer, named("app"));
+    for (others, why) in [(6, ""), (7, UNKNOWN)] {
+        let shown = [vec![&client], vec![&other; others], vec![&signer]].concat();
+        assert_eq!(refusal(&server, &chain(&shown), "r"), why);
+    }
+}

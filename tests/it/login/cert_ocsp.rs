@@ -29,6 +29,7 @@ fn time(seconds: u64) -> OcspGeneralizedTime {
 enum Says {
     Good,
     Revoked,
+    RevokedLongAgo,
     Unknown,
     GoodAt { made: u64, until: Option<u64> },
     GoodOfAnother,
@@ -40,7 +41,7 @@ fn answer(request: &[u8], says: Says, key: &KeyPair, certificates: &[Vec<u8>]) -
     let mut cert_id = request.tbs_request.request_list[0].req_cert.clone();
     let (mut made, mut until) = (NOW - 60, Some(NOW + 60));
     let cert_status = match says {
-        Says::Revoked => {
+        Says::Revoked | Says::RevokedLongAgo => {
             let info = RevokedInfo { revocation_time: time(NOW - 90), revocation_reason: None };
             CertStatus::Revoked(info)
         }
@@ -49,6 +50,7 @@ fn answer(request: &[u8], says: Says, key: &KeyPair, certificates: &[Vec<u8>]) -
     };
     match says {
         Says::GoodAt { made: at, until: end } => (made, until) = (at, end),
+        Says::RevokedLongAgo => (made, until) = (NOW - 9000, None),
         Says::GoodOfAnother => {
             cert_id.serial_number = x509_cert::serial_number::SerialNumber::new(&[9]).unwrap();
         }
@@ -125,6 +127,7 @@ fn login_needs_a_servers_word_that_the_certificate_is_good() {
         ("good now", at(NOW - 10, None), &ca, None, ""),
         ("revoked", Says::Revoked, &ca, None, revoked),
         ("revoked, by another for it", Says::Revoked, &signs, Some(&signs), revoked),
+        ("revoked, in an old answer", Says::RevokedLongAgo, &ca, None, revoked),
         ("unknown", Says::Unknown, &ca, None, "it does not know the certificate"),
         ("of another", Says::GoodOfAnother, &ca, None, "its answer is of another certificate"),
         ("old", at(NOW - 9000, Some(NOW - 3600)), &ca, None, "its answer is old"),
