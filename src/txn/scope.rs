@@ -143,6 +143,12 @@ impl<'t> Scope<'t> {
         self.txn.afterwards.push(Afterwards::new(told));
     }
 
+    /// # Errors
+    /// [`Error::Conflict`] where something that was read has changed since, or the store cannot be read.
+    pub fn check_current(&self) -> Result<(), Error> {
+        if self.txn.is_outdated()? { Err(Error::Conflict) } else { Ok(()) }
+    }
+
     /// Under which this transaction runs: what is kept in memory from one request to the next
     /// ends with it.
     pub fn leadership(&self) -> Leadership {

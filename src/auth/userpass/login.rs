@@ -36,6 +36,9 @@ async fn login(call: &mut Call<'_>, input: Login) -> Result<Reply, Error> {
     let user = call.storage.get_shared::<User>(&key(&name))?;
     let hash = user.as_ref().map_or(NOBODY, |user| user.password_hash.as_str());
     let matches = passwords::verify(&password, hash).await?;
+    // The user may have been locked out while this waited for its turn. Were it to go on, how long its refusal takes
+    // would tell which of a thousand guesses was right.
+    call.storage.check_current()?;
     let user = match user {
         Some(user) if matches => user,
         Some(_) => return Err(Error::InvalidCredentials(REFUSED.into())),

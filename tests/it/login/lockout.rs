@@ -199,3 +199,15 @@ fn lock_is_not_lost_to_a_rival() {
     assert_eq!(outcome(&server, LOGIN, "x"), "wrong");
     assert_eq!(outcome(&server, LOGIN, "pw"), "locked");
 }
+
+#[test]
+fn the_right_guess_that_a_lock_has_overtaken_gets_no_further_than_a_wrong_one() {
+    let server = with_bob();
+    let mut late = Box::pin(server.start(Operation::Update, LOGIN, &json!({"password": "pw"}), ""));
+    server.block_on(async { assert!(futures_util::poll!(&mut late).is_pending()) });
+    for _ in 0..5 {
+        assert_eq!(outcome(&server, LOGIN, "x"), "wrong");
+    }
+    server.log.before_next_proposal(|_| panic!("a token was made for it"));
+    assert!(matches!(server.block_on(late), Err(Error::Denied)));
+}
