@@ -73,11 +73,10 @@ pub(super) fn parse(details: &Details, username: &str, password: &str) -> Result
         "require" => (SslMode::Require, Some(Check::Nothing)),
         "verify-ca" => (SslMode::Require, Some(Check::Authority)),
         "verify-full" => (SslMode::Require, Some(Check::Name)),
-        other => {
-            return Err(format!(
-                "sslmode {other:?} is invalid: take disable, allow, prefer, require, verify-ca or \
-                 verify-full"
-            ));
+        // Not repeated: `{{password}}` may have stood there.
+        _ => {
+            let modes = "disable, allow, prefer, require, verify-ca or verify-full";
+            return Err(format!("sslmode is invalid: take {modes}"));
         }
     };
     config.ssl_mode(ssl);
