@@ -155,7 +155,9 @@ impl Dialler {
             .keep_alive_timeout(self.maker.connect_timeout.max(KEEP_ALIVE_TIMEOUT))
             .keep_alive_while_idle(true);
         let purpose = match lane {
-            Lane::Append | Lane::Control | Lane::Snapshot | Lane::Read => Purpose::Replication,
+            Lane::Append | Lane::Control | Lane::Snapshot | Lane::Read | Lane::Membership => {
+                Purpose::Replication
+            }
             Lane::Forward => Purpose::Forwarding,
         };
         let connector =

@@ -185,7 +185,7 @@ impl Cluster {
     pub async fn renew(&self, node: u64, info: &NodeInfo) -> Result<Renewed, JoinError> {
         let request = self.identity.request().map_err(|_| JoinError::Malformed)?;
         let dialler: &Dialler = &self.dialler;
-        let mut client = CertificatesClient::new(dialler.channel(node, info, Lane::Control));
+        let mut client = CertificatesClient::new(dialler.channel(node, info, Lane::Membership));
         let header = proto::Header { version: VERSION, sender: self.identity.id(), target: node };
         let request = proto::RenewRequest { header: Some(header), request: request.into() };
         let answer = answer(client.renew(request)).await?;

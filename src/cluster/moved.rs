@@ -110,7 +110,7 @@ impl Cluster {
         shown: Shown,
     ) -> Result<(), JoinError> {
         let mut client = MembersClient::new(match shown {
-            Shown::Certificate => self.dialler.channel(node, info, Lane::Control),
+            Shown::Certificate => self.dialler.channel(node, info, Lane::Membership),
             Shown::Keys => self.dialler.forward_channel(Way::short(node), info),
         });
         let id = self.identity.id();

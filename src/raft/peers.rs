@@ -34,6 +34,9 @@ pub enum Lane {
     Snapshot,
     /// How far the log is, for reads on other nodes.
     Read,
+    /// A member's new address, and its next certificate. A connection stays with the runtime that first asks for it:
+    /// as these come of the requests' threads, they must not share that of heartbeats.
+    Membership,
     /// Clients' requests.
     Forward,
 }

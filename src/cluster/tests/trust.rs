@@ -146,3 +146,24 @@ fn dates_do_not_matter_between_nodes() {
     );
     assert!(verified.is_err(), "of another cluster");
 }
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 1)]
+async fn heartbeats_do_not_depend_on_the_runtime_that_told_of_a_move_or_renewed() {
+    let world = World::of(&["a"], patient()).await;
+    let (a, info) = (world.id("a"), &world.node("a").info);
+    let identity = world.identity("friend");
+    world.issue(&identity, &world.authority);
+    let (id, key) = (identity.id(), Arc::new(Key(None.into())));
+    let cluster =
+        Cluster::new(identity, key, Arc::new(Cut::default()), &world.options.timing).unwrap();
+    let ask = || {
+        let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().unwrap();
+        runtime.block_on(async {
+            drop(cluster.tell_move(a, info, info, Shown::Certificate).await);
+            drop(cluster.renew(a, info).await);
+        });
+    };
+    tokio::task::block_in_place(|| std::thread::scope(|scope| scope.spawn(ask).join().unwrap()));
+    let mut client = RaftClient::new(cluster.peers().channel(a, info, Lane::Control));
+    within(client.pre_vote(vote_request(id, a, id)), "an answer").await.unwrap();
+}
