@@ -85,7 +85,8 @@ fn carry(txn: &mut Txn, storage: &str, arriving: &MountEntry, home: &str) -> Res
     let place = place_of(home);
     let (to, core) = (format!("{place}{storage}"), format!("{place}core/"));
     let mut open = vec![String::new()];
-    let mut left = STEP_RECORDS_MAX;
+    let (mut left, mut marker_bytes) = (STEP_RECORDS_MAX, 0);
+    txn.scope(&to).waive_directory_bounds();
     while let Some(directory) = open.pop() {
         let page = txn.scope(&from).page(&directory, None, left.max(1))?;
         for name in page.names {
@@ -94,9 +95,10 @@ fn carry(txn: &mut Txn, storage: &str, arriving: &MountEntry, home: &str) -> Res
                 open.push(below.to_owned());
                 continue;
             }
-            if left == 0 || txn.scope(&from).written_bytes() >= STEP_BYTES_MAX {
+            if left == 0 || txn.scope(&from).written_bytes() + marker_bytes >= STEP_BYTES_MAX {
                 return Ok(false);
             }
+            marker_bytes += directory.len() * directory.matches('/').count();
             let Some(value) = txn.scope(&from).get_bytes(&path)? else { continue };
             note_filings(&mut txn.scope(&core), arriving, &path, &value)?;
             txn.scope(&to).put_bytes(&path, value)?;

@@ -46,6 +46,8 @@ pub struct Work {
     pub(super) system_writes: BTreeMap<SystemKey, Option<Bytes>>,
     /// It becomes an entry also where it writes nothing.
     pub(super) demanded: bool,
+    /// See [`super::Scope::waive_directory_bounds`].
+    pub(super) bounds_waived: bool,
 }
 
 /// What a transaction had read at some time.
@@ -97,6 +99,7 @@ impl Txn {
             kept: kept.map(|(key, write)| (key.clone(), write.copy())).collect(),
             system_writes: self.work.system_writes.clone(),
             demanded: self.work.demanded,
+            bounds_waived: self.work.bounds_waived,
         }
     }
 
@@ -204,8 +207,10 @@ impl Txn {
                 if revision != Revision::ABSENT {
                     break;
                 }
-                marked_bytes += marker.path().len();
-                check_new_directory(marker.path(), marked_bytes)?;
+                if !self.work.bounds_waived {
+                    marked_bytes += marker.path().len();
+                    check_new_directory(marker.path(), marked_bytes)?;
+                }
                 next = marker.marker();
                 self.work.kept.insert(marker, Write::Put(Secret::new(Vec::new())));
             }

@@ -149,6 +149,12 @@ impl<'t> Scope<'t> {
         if self.txn.is_outdated()? { Err(Error::Conflict) } else { Ok(()) }
     }
 
+    /// For a transaction that only takes stored records to another place: it must not fail for a path that was once
+    /// accepted. Whoever takes many bounds the sum of their depths times their lengths.
+    pub fn waive_directory_bounds(&mut self) {
+        self.txn.work.bounds_waived = true;
+    }
+
     /// Under which this transaction runs: what is kept in memory from one request to the next
     /// ends with it.
     pub fn leadership(&self) -> Leadership {

@@ -227,3 +227,25 @@ fn moves_that_cannot_be_are_refused() {
     work(&server);
     assert!(read(&server, "a/b/", "sys/mounts/kv", &server.root).is_ok());
 }
+
+#[test]
+fn a_path_that_was_accepted_is_too_deep_for_no_move_and_no_recycling() {
+    let server = Server::new();
+    make(&server, "a/");
+    write(&server, "", "sys/mounts/kv", &json!({"type": "kv-v2"})).unwrap();
+    write(&server, "", "kv/config", &json!({"recycle_window": "1h"})).unwrap();
+    // A namespace's place has one level more.
+    let mut paths = (100..130).rev().map(|depth| format!("{}x", "d/".repeat(depth)));
+    let put =
+        |path: &String| write(&server, "", &format!("kv/data/{path}"), &json!({"data": {"v": 1}}));
+    let deepest = paths.find(|path| put(path).is_ok()).unwrap();
+    let answer = remount(&server, "", "kv", "a/kv");
+    work(&server);
+    assert_eq!(status(&server, &answer), "success");
+    let send = |operation, part: &str, params: Value| {
+        server.send_in("a/", operation, &format!("kv/{part}/{deepest}"), &params, &server.root)
+    };
+    send(Operation::Delete, "metadata", json!({})).unwrap();
+    send(Operation::Update, "undelete", json!({"recycled": true})).unwrap();
+    assert_eq!(data(send(Operation::Read, "data", json!({})).unwrap())["data"], json!({"v": 1}));
+}

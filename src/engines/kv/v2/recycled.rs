@@ -33,6 +33,7 @@ pub(super) fn put(
     path: &str,
     window: Duration,
 ) -> Result<(), Error> {
+    call.storage.waive_directory_bounds();
     secret.forget(&mut call.storage, path)?;
     let (deleted, until) = (call.now, call.now.plus(window));
     let key = format!("{DIRECTORY}{path}.{:0TIME_LENGTH$}.{}", deleted.0, secret.id());
@@ -50,6 +51,7 @@ pub(super) fn restore(call: &mut Call<'_>, path: &str) -> Result<Reply, Error> {
              restored",
         ));
     }
+    call.storage.waive_directory_bounds();
     recycled.secret.save(&mut call.storage, path)?;
     if let Some(rotation) = &recycled.secret.rotation {
         let (mount, next) = (call.mount, rotation.next);
