@@ -286,3 +286,15 @@ fn who_may_not_read_a_secret_recovers_it_in_its_place_only() {
         assert_eq!(matches!(outcome, Err(Error::Denied)), is_denied, "{source}: {outcome:?}");
     }
 }
+
+#[test]
+fn a_rule_about_versions_holds_for_what_a_snapshot_has() {
+    let server = Server::new();
+    server.mount("kv/", "kv", &[("version", "2")]);
+    for (rule, is_denied) in [("", false), ("denied_parameters { version = [] }", true)] {
+        let token = token(&server, &[("kv/*", &format!("{ALLOW} {rule}"))]);
+        let read =
+            server.send(Operation::Read, "kv/data/a", &json!({"read_snapshot_id": "x"}), &token);
+        assert_eq!(matches!(read, Err(Error::Denied)), is_denied, "{rule}: {read:?}");
+    }
+}

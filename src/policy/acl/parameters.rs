@@ -24,8 +24,10 @@ pub(super) fn refusal(permissions: &Permissions, params: &Params) -> Option<Refu
     if let Some(name) = too_costly(permissions, params) {
         return Some(Refusal::ParameterNotAllowed(name.clone()));
     }
-    if params.contains_key(AS_OF) && limits_version(permissions) && !allowed.contains_key(AS_OF) {
-        return Some(Refusal::ParameterNotAllowed(AS_OF.to_owned()));
+    for name in OF_THE_PAST {
+        if params.contains_key(name) && limits_version(permissions) && !allowed.contains_key(name) {
+            return Some(Refusal::ParameterNotAllowed(name.to_owned()));
+        }
     }
     for (name, value) in params {
         // Its values do not matter: as in Vault.
@@ -108,8 +110,8 @@ const LIMIT: &str = "limit";
 
 const VERSION: &str = "version";
 
-/// Chooses a version of a secret by its time; Vault has no such parameter.
-const AS_OF: &str = "as_of";
+/// These give an earlier version of a secret without naming it.
+const OF_THE_PAST: [&str; 2] = ["as_of", "read_snapshot_id"];
 
 /// For one request, on a thread that serves others too.
 const COMPARISONS_MAX: usize = 1 << 20;
