@@ -41,6 +41,9 @@ impl Request {
     pub(super) fn parse(text: Option<&str>) -> Result<Self, Error> {
         let text = text.map(str::trim).filter(|text| !text.is_empty());
         let text = text.ok_or_else(|| Error::bad_request("\"csr\" is empty"))?;
+        if text.len() > REQUEST_BYTES_MAX {
+            return Err(Error::BadRequest(format!("csr has more than {REQUEST_BYTES_MAX} bytes")));
+        }
         let block = pem::parse(text).map_err(|_| Error::bad_request("csr contains no data"))?;
         let bad = || Error::bad_request("certificate request could not be parsed");
         let (rest, request) =
@@ -328,3 +331,6 @@ const DECIDED_BY_ISSUER: &[&[u64]] = &[
     &[2, 5, 29, 36],
     &[1, 3, 6, 1, 5, 5, 7, 1, 1],
 ];
+
+/// In PEM: some thousands of names. Parsed, each takes many times its bytes.
+const REQUEST_BYTES_MAX: usize = 256 << 10;

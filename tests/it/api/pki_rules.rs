@@ -285,3 +285,9 @@ fn a_purpose_is_there_once_and_where_it_was_first_named() {
     let expected = [48, 18, 6, 8, 43, 6, 1, 5, 5, 7, 3, 1, 6, 2, 42, 4, 6, 2, 42, 3];
     assert_eq!(extension(&write(&server, "sign-verbatim", &ask), "2.5.29.37"), expected);
 }
+
+#[test]
+fn a_long_request_is_not_parsed() {
+    let said = refused(&ready(), "sign-verbatim", &json!({ "csr": "a".repeat((256 << 10) + 1) }));
+    assert_eq!(said, "csr has more than 262144 bytes");
+}
