@@ -179,7 +179,8 @@ impl Cluster {
             };
             replication = replication.add(MembersServer::new(moving(Shown::Certificate)));
             forwards = forwards.add(MembersServer::new(moving(Shown::Keys)));
-            joining = Some(Routes::builder().add(JoinServer::new(service)).build());
+            let join = JoinServer::new(service).max_decoding_message_size(JOIN_BYTES_MAX);
+            joining = Some(Routes::builder().add(join).build());
         }
         let offered = Offered {
             replication: replication.build(),
@@ -229,6 +230,9 @@ const CONNECT_TIMEOUT_MIN: Duration = Duration::from_millis(250);
 /// Those that nobody has looked at yet.
 const LOST_MAX: usize = 64;
 const HANDSHAKE_TIMEOUT: Duration = Duration::from_secs(5);
+
+/// Of a request to join, which anybody may send: room for it is made as soon as its length is announced.
+const JOIN_BYTES_MAX: usize = 32 << 10;
 
 #[cfg(test)]
 mod tests;

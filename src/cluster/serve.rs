@@ -324,6 +324,8 @@ impl Greeted {
         });
         #[cfg(debug_assertions)]
         let stream = super::tap::Tapped::new(stream, purpose);
+        let streams_max =
+            if purpose == Purpose::Joining { JOINING_STREAMS_MAX } else { STREAMS_MAX };
         let mut builder = http2::Builder::new(TokioExecutor::new());
         builder
             .timer(TokioTimer::new())
@@ -332,7 +334,7 @@ impl Greeted {
             .initial_stream_window_size(WINDOW_BYTES)
             .initial_connection_window_size(WINDOW_BYTES)
             .max_frame_size(FRAME_BYTES)
-            .max_concurrent_streams(STREAMS_MAX);
+            .max_concurrent_streams(streams_max);
         let connection = builder.serve_connection(TokioIo::new(stream), service);
         let mut ended = entered.ended.clone();
         let over = async {
@@ -368,6 +370,7 @@ const HANDSHAKES_MAX: usize = 64;
 
 /// Anyone may try to join: few at a time, and not for long.
 const JOINING_MAX: usize = 8;
+const JOINING_STREAMS_MAX: u32 = 4;
 const JOINING_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// Requests at once on one connection.

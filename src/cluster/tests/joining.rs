@@ -25,6 +25,10 @@ async fn a_token_makes_a_node_a_member_and_renewal_keeps_it_one() {
     let refused = cluster.join(address, fingerprint, &application, &wrong).await;
     assert!(matches!(refused, Err(JoinError::Refused(JoinRefusal::Token))), "{refused:?}");
 
+    let long = Secret::new("a".repeat(32 << 10));
+    let refused = cluster.join(address, fingerprint, &application, &long).await;
+    assert!(refused.is_err() && !matches!(refused, Err(JoinError::Refused(_))), "{refused:?}");
+
     let token = Secret::new("token".to_owned());
     let other = Authority::generate(CLUSTER, SystemClock.now(), &SystemRng).unwrap();
     let refused = cluster.join(address, other.fingerprint(), &application, &token).await;
