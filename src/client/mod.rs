@@ -54,6 +54,8 @@ pub struct Config {
     pub timeout: Duration,
     /// Further attempts after the first, for what may pass: no connection, 412, 5xx but 501.
     pub retries_max: u32,
+    /// The largest reply that is held in memory.
+    pub reply_bytes_max: usize,
     /// The shortest and the longest wait before the first retry; later ones wait in proportion.
     pub retry_wait: (Duration, Duration),
     pub redirects: Redirects,
@@ -72,6 +74,7 @@ impl Config {
             headers: Vec::new(),
             timeout: Duration::from_secs(60),
             retries_max: 2,
+            reply_bytes_max: 256 << 20,
             retry_wait: (Duration::from_millis(1000), Duration::from_millis(1500)),
             redirects: Redirects::FollowOne,
             mode: Mode::Send,
@@ -134,12 +137,14 @@ impl Client {
         let (url, reply) = self.send_with_retries(request).await?;
         let (parts, body) = reply.into_parts();
         let unsent = |kind, reason: String| Error::unsent(request.method(), &url, kind, reason);
-        let body =
-            tokio::time::timeout(self.config.timeout, Limited::new(body, BODY_BYTES_MAX).collect())
-                .await
-                .map_err(|_| unsent(Unsent::Timeout, "timed out while reading the reply".into()))?
-                .map_err(|error| unsent(Unsent::Broken, error.to_string()))?
-                .to_bytes();
+        let body = tokio::time::timeout(
+            self.config.timeout,
+            Limited::new(body, self.config.reply_bytes_max).collect(),
+        )
+        .await
+        .map_err(|_| unsent(Unsent::Timeout, "timed out while reading the reply".into()))?
+        .map_err(|error| unsent(Unsent::Broken, error.to_string()))?
+        .to_bytes();
         let response = Response::new(url, parts.status, parts.headers, body);
         self.judge(request, response)
     }
@@ -154,7 +159,7 @@ impl Client {
         if parts.status.is_success() {
             return Ok((parts.headers, body));
         }
-        let body = Limited::new(body, BODY_BYTES_MAX)
+        let body = Limited::new(body, self.config.reply_bytes_max)
             .collect()
             .await
             .map_err(|error| {
@@ -180,7 +185,7 @@ impl Client {
             Error::unsent(request.method(), &url, Unsent::of(&error), error::causes(&error))
         })?;
         let (parts, body) = reply.into_parts();
-        let body = Limited::new(body, BODY_BYTES_MAX)
+        let body = Limited::new(body, self.config.reply_bytes_max)
             .collect()
             .await
             .map_err(|error| {
@@ -381,9 +386,6 @@ pub const PUT: Method = Method::PUT;
 pub const POST: Method = Method::POST;
 pub const PATCH: Method = Method::PATCH;
 pub const DELETE: Method = Method::DELETE;
-
-/// The largest reply that is held in memory.
-const BODY_BYTES_MAX: usize = 256 << 20;
 
 const X_VAULT_NAMESPACE: HeaderName = HeaderName::from_static("x-vault-namespace");
 const X_VAULT_REQUEST: HeaderName = HeaderName::from_static("x-vault-request");

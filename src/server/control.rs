@@ -519,6 +519,16 @@ impl NodeControl for Control {
 
     fn join(&self, join: Join) -> BoxFuture<'_, Result<(), Error>> {
         Box::pin(async move {
+            let node = self.consensus.replicated();
+            // This needs no token: a stranger could take it into a cluster of theirs.
+            if self.identity().joins_by_token
+                && node.is_some_and(|node| node.cluster().identity().issued().is_none())
+            {
+                return Err(Error::bad_request(
+                    "this node is to join with the token in `join_token_file`: put it there, or \
+                     unset that",
+                ));
+            }
             match join.token.as_ref().filter(|token| !token.expose().is_empty()) {
                 Some(token) => self.join_by_token(token).await,
                 None => self.ask_to_join(join.into()).await,

@@ -59,6 +59,7 @@ impl JoinTarget {
         config.tls = self.tls.clone();
         config.timeout = limit;
         config.retries_max = 0;
+        config.reply_bytes_max = REPLY_BYTES_MAX;
         Client::new(config).map_err(failed)
     }
 
@@ -391,3 +392,6 @@ const NOT_ARRIVED: &str = "this node belongs to a cluster, whose log has not arr
 const RETRY_PAUSE: Duration = Duration::from_millis(500);
 
 const RENEW_PAUSE: Duration = Duration::from_secs(120);
+
+/// Whoever can reach a new node chooses who answers it, and the answer is parsed whole.
+const REPLY_BYTES_MAX: usize = 256 << 10;

@@ -256,3 +256,22 @@ async fn removed(node: &Node, share: &str) {
         assert!(text.contains("removed from its cluster"), "{text}");
     }
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_node_that_waits_for_a_token_in_a_file_joins_no_strangers_cluster() {
+    let (stranger, _, root) = founded().await;
+    let folder = tempfile::tempdir().unwrap();
+    std::fs::write(folder.path().join("token"), "").unwrap();
+    let b = Node::start_in(folder, "b").await;
+    let refused = join(&b, &token(&stranger, &root).await).await.unwrap_err();
+    assert!(refused.to_string().contains("`join_token_file`"), "{refused}");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_long_answer_of_whoever_is_to_be_joined_is_not_read() {
+    let site = crate::login::site::Site::plain();
+    site.answer_by("/v1/sys/storage/raft/bootstrap/challenge", |_| (200, vec![b' '; 300_000]));
+    let (b, ask) = (Node::start("b").await, json!({ "leader_api_addr": site.url("") }));
+    let refused = b.write("sys/storage/raft/join", "", ask).await.unwrap_err();
+    assert!(refused.to_string().contains("length limit exceeded"), "{refused}");
+}
