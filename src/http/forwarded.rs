@@ -23,8 +23,9 @@ pub(super) fn origin(
     let sent: Vec<&str> = headers
         .get_all(&FORWARDED_FOR)
         .iter()
-        .flat_map(|value| value.to_str().unwrap_or("?").split(','))
-        .map(str::trim)
+        // Each hop by itself: a client's odd byte must not hide those that proxies have added to its line.
+        .flat_map(|value| value.as_bytes().split(|byte| *byte == b','))
+        .map(|hop| str::from_utf8(hop).unwrap_or("?").trim_ascii())
         .collect();
     let is_authorized = origin
         .remote
