@@ -461,10 +461,10 @@ fn client_id(caller: &Caller) -> String {
     STANDARD.encode(sha256(&[policies.join("\x7F").as_bytes(), b"\0", namespace_id.as_bytes()]))
 }
 
-/// In decimal, as Go prints it.
+/// In decimal, as Go prints it. `None` for a long one: a stranger shows it once, and it would be in each record.
 fn serial_number(der: &[u8]) -> Option<String> {
     let (_, certificate) = X509Certificate::from_der(der).ok()?;
-    Some(certificate.tbs_certificate.serial.to_string())
+    (certificate.raw_serial().len() <= SERIAL_BYTES_MAX).then(|| certificate.serial.to_string())
 }
 
 /// What stands in clear: the case, never the text that the caller is told, which may repeat what
@@ -494,6 +494,9 @@ const STRANGER_BYTES_MAX: usize = 64 * 1024;
 const HASHED_BYTES: usize = 80;
 
 const RUNNING_VERSION: &str = concat!("v", env!("CARGO_PKG_VERSION"), "+builtin.vault");
+
+/// RFC 5280, section 4.1.2.2, allows 20.
+const SERIAL_BYTES_MAX: usize = 64;
 
 #[cfg(test)]
 mod tests;

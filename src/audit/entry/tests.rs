@@ -406,6 +406,10 @@ fn leases_forwarding_and_certificates_are_told() {
     assert_eq!(entry["response"]["secret"], json!({ "lease_id": "db/creds/r/x" }));
     assert_eq!(entry["forwarded_from"], "10.0.0.2:8201");
     assert_eq!(entry["request"]["client_certificate_serial_number"], "258");
+    params.serial_number = Some(vec![1; 65].into());
+    case.request.client_certificates = vec![params.self_signed(&key).unwrap().der().to_vec()];
+    let entry = case.entry(Side::Response(Ok(&reply)));
+    assert!(entry["request"].get("client_certificate_serial_number").is_none());
 }
 
 #[test]
