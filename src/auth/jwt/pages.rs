@@ -2,11 +2,12 @@
 
 use std::collections::BTreeMap;
 
-use crate::request::{Body, RawBody, Reply};
+use crate::request::{Body, RawBody, Reply, abridge};
 
 /// Text alone.
 pub(super) fn told(status: u16, title: &str, text: &str) -> Reply {
-    page(status, "'none'", &format!("<h1>{}</h1><p>{}</p>", escaped(title), escaped(text)))
+    let text = escaped(&abridge(text.to_owned()));
+    page(status, "'none'", &format!("<h1>{}</h1><p>{text}</p>", escaped(title)))
 }
 
 /// Whoever was sent here by somebody else must see whom they would let in.
@@ -77,4 +78,15 @@ fn escaped(text: &str) -> String {
         }
     }
     escaped
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_page_does_not_repeat_a_long_text_whole() {
+        let Body::Raw(page) = told(400, "", &"a".repeat(100_000)).body else { panic!() };
+        assert!(page.bytes.len() < 17_000);
+    }
 }
