@@ -72,12 +72,13 @@ class Memory(Case):
         cluster = Cluster(tempfile.mkdtemp(dir=self.folder), count=1)
         self.addCleanup(cluster.stop)
         node = cluster.start().active()
-        # The response is large, as it names what it has ignored; the record is not.
-        before, body = megabytes(node), {"x" * 500_000: 1}
+        self.expect(node.write("sys/mounts/transit", {"type": "transit"}), 204)
+        # The response is large; the record, of the key that each makes, is not.
+        before, body = megabytes(node), {"plaintext": "AAAA" * 125_000}
 
-        for _ in range(100):
+        for number in range(100):
             proxied = {"X-Strongroom-Request-Id": f"{time.time_ns() // 1_000_000}-{uuid.uuid4()}"}
-            self.expect(node.write("auth/token/create", body, headers=proxied), 200)
+            self.expect(node.write(f"transit/encrypt/{number}", body, headers=proxied), 200)
         self.assertGreater(megabytes(node), before + 30)
         wait_for("their memory to go back", lambda: megabytes(node) < before + 25, seconds=120)
 
