@@ -21,6 +21,8 @@ use tokio::time::sleep;
 use tonic::transport::Channel;
 use tonic::{Status, Streaming};
 
+use super::forward::{Outcome, encode_answer};
+use super::held::{self, HeldListing, HeldListings, Question};
 use crate::proto::forward::forward_client::ForwardClient;
 use crate::proto::forward::{Answer, Operation, Request, TaggedAnswer, TaggedRequest};
 use crate::raft::MESSAGE_BYTES_MAX;
@@ -58,6 +60,8 @@ struct Call {
     requests: Option<mpsc::Sender<TaggedRequest>>,
     last_tag: u64,
     waiting: BTreeMap<u64, oneshot::Sender<TaggedAnswer>>,
+    /// Here, so that sealing and rest take them away with the call.
+    listings: HeldListings,
 }
 
 impl Call {
@@ -76,6 +80,9 @@ pub(super) struct Sent {
     call: Arc<Mutex<Call>>,
     tag: u64,
     answer: oneshot::Receiver<TaggedAnswer>,
+    question: Option<Question>,
+    /// That which it has named: the call may have let go of it by the time of the answer.
+    held: Option<HeldListing>,
 }
 
 impl Exchanges {
@@ -107,6 +114,7 @@ impl Exchanges {
         let Some(shared) = shared.filter(|_| fits) else {
             return Err(request.into());
         };
+        let question = Question::of(&request);
         let mut call = lock(&shared);
         let requests = call.requests.clone().filter(|_| call.waiting.len() < REQUESTS_MAX);
         let Some(room) = requests.and_then(|requests| requests.try_reserve_owned().ok()) else {
@@ -115,9 +123,11 @@ impl Exchanges {
         call.last_tag += 1;
         let (tag, (sender, answer)) = (call.last_tag, oneshot::channel());
         call.waiting.insert(tag, sender);
+        let held = question.and_then(|question| call.listings.get(question));
         drop(call);
-        room.send(TaggedRequest { tag, request: Some(request) });
-        Ok(Sent { call: shared, tag, answer })
+        let held_digest = held.as_ref().map(|held| held.digest.clone()).unwrap_or_default();
+        room.send(TaggedRequest { tag, request: Some(request), held_digest });
+        Ok(Sent { call: shared, tag, answer, question, held })
     }
 
     pub(super) fn close(&self, node: u64) {
@@ -155,7 +165,18 @@ impl Sent {
     /// it may have taken effect.
     pub(super) async fn answer(mut self) -> Result<Answer, Status> {
         let ended = |_| Status::unavailable("the connection has ended");
-        let TaggedAnswer { answer, code, message, .. } = (&mut self.answer).await.map_err(ended)?;
+        let mut tagged = (&mut self.answer).await.map_err(ended)?;
+        if let Some(held) = self.held.take() {
+            held.put_back(&mut tagged);
+        }
+        if let Some(question) = self.question {
+            let mut call = lock(&self.call);
+            // Nothing would take it out of one that has ended.
+            if call.requests.is_some() {
+                call.listings.keep(question, &tagged);
+            }
+        }
+        let TaggedAnswer { answer, code, message, .. } = tagged;
         answer.ok_or_else(|| Status::new(code.into(), message))
     }
 }
@@ -216,23 +237,25 @@ impl Drop for Running {
 
 pub(super) type Answers = BoxStream<'static, Result<TaggedAnswer, Status>>;
 
-/// The receiving end. Each request runs in a task of its own, which outlives the call.
+/// The receiving end. Each request runs in a task of its own, which outlives the call. `handle` also tells what
+/// the node had applied when it answered.
 pub(super) fn serve<F>(
     mut requests: Streaming<TaggedRequest>,
     runtime: &Handle,
     handle: impl Fn(Request) -> F + Send + 'static,
 ) -> Answers
 where
-    F: Future<Output = Result<Answer, Status>> + Send + 'static,
+    F: Future<Output = Result<(Outcome, u64), Status>> + Send + 'static,
 {
     let (answers, queue) = mpsc::channel(AT_WORK_MAX);
     runtime.spawn(async move {
-        while let Ok(Some(TaggedRequest { tag, request })) = requests.message().await
+        while let Ok(Some(TaggedRequest { tag, request, held_digest })) = requests.message().await
             && let Ok(room) = answers.clone().reserve_owned().await
         {
             let handling = AssertUnwindSafe(handle(request.unwrap_or_default())).catch_unwind();
             Handle::current().spawn(async move {
-                room.send(tagged(tag, handling.await.unwrap_or_else(|_| Err(broke_off()))));
+                let handled = handling.await.unwrap_or_else(|_| Err(broke_off()));
+                room.send(tagged(tag, handled, &held_digest));
             });
         }
     });
@@ -244,17 +267,24 @@ pub(super) fn broke_off() -> Status {
     Status::aborted("the request broke off")
 }
 
-fn tagged(tag: u64, outcome: Result<Answer, Status>) -> TaggedAnswer {
+fn tagged(tag: u64, handled: Result<(Outcome, u64), Status>, held_digest: &[u8]) -> TaggedAnswer {
     let bare = TaggedAnswer { tag, ..TaggedAnswer::default() };
-    let whole = match outcome {
-        Ok(answer) => TaggedAnswer { answer: Some(answer), ..bare },
+    let whole = match handled {
+        Ok((outcome, applied)) => {
+            let keys = held::listed(&outcome);
+            let mut whole = TaggedAnswer { answer: Some(encode_answer(outcome, applied)), ..bare };
+            if let Some(keys) = keys {
+                held::leave_out(&mut whole, &keys, held_digest);
+            }
+            whole
+        }
         Err(status) => {
             TaggedAnswer { code: status.code().into(), message: status.message().into(), ..bare }
         }
     };
     // It would end the call, for all others too.
     if whole.encoded_len() > MESSAGE_BYTES_MAX {
-        return tagged(tag, Err(Status::out_of_range("the answer is too large")));
+        return tagged(tag, Err(Status::out_of_range("the answer is too large")), held_digest);
     }
     whole
 }
@@ -316,7 +346,8 @@ mod tests {
     #[test]
     fn an_exchange_stays_open_while_a_request_waits_in_it() {
         let waiting = BTreeMap::from([(1, oneshot::channel().0)]);
-        let mut call = Call { requests: Some(mpsc::channel(1).0), last_tag: 1, waiting };
+        let mut call =
+            Call { requests: Some(mpsc::channel(1).0), last_tag: 1, waiting, ..Call::default() };
         call.end_if_unused_since(1);
         assert!(call.requests.is_some());
     }

@@ -208,7 +208,7 @@ impl forward_server::Forward for Forwarding {
             let this = Arc::clone(&this);
             async move {
                 let outcome = this.handler.handle(received(message, peer)?).await;
-                Ok(encode_answer(outcome, *this.applied.borrow()))
+                Ok((outcome, *this.applied.borrow()))
             }
         };
         Ok(Response::new(exchange::serve(request.into_inner(), &self.requests, handle)))

@@ -8,6 +8,7 @@ mod dial;
 mod exchange;
 mod forward;
 mod forwarding;
+mod held;
 mod hello;
 mod identity;
 mod join;

@@ -97,6 +97,29 @@ class ThreeNodes(Case):
             self.assertEqual(leader["leader_address"], active.address)
             self.assertEqual(leader["is_self"], node is active)
 
+    def test_a_long_list_through_a_standby_is_as_new_and_as_guarded_as_at_the_active_node(self):
+        """The standby holds it, so that it need not be sent again."""
+        active, standby = self.cluster.active(), self.cluster.standbys()[0]
+        policy = f'path "{self.mount}/" {{ capabilities = ["list"] }}'
+        self.expect(active.write("sys/policies/acl/lister", {"policy": policy}), 204)
+        token = active.write("auth/token/create", {"policies": ["lister"]}).json()["auth"]["client_token"]
+
+        def listed(status):
+            """Often enough for each connection between the two."""
+            return [self.expect(standby.list(self.mount, token=token), status) for _ in range(8)]
+
+        names = []
+        for more in (40, 1):
+            for _ in range(more):
+                names.append(f"{len(names):0250}")
+                self.expect(active.write(f"{self.mount}/{names[-1]}", {"k": "v"}), 204)
+            self.assertEqual([answer.data()["keys"] for answer in listed(200)], [names] * 8)
+        self.expect(active.delete("sys/policies/acl/lister"), 204)
+        listed(403)
+        for name in names:
+            self.expect(active.delete(f"{self.mount}/{name}"), 204)
+        self.expect(standby.list(self.mount), 404)
+
     def test_a_standby_redirects_only_who_asks_for_it(self):
         standby = self.cluster.standbys()[0]
         headers = {"X-Vault-No-Request-Forwarding": "true"}

@@ -45,6 +45,15 @@ class SealedMemory(Case):
         self.keep_open(node, "PUT", f"kv/{PATH}", json.dumps({"k": VALUE})).read()
         self.assert_sealing_wipes(node, secrets)
 
+    def test_a_standby_keeps_no_listing_that_it_has_passed_on(self):
+        cluster = self.cluster(count=3)
+        active, standby = cluster.active(), cluster.standbys()[0]
+        for number in range(40):
+            self.expect(active.write(f"kv/long/{PATH}-{number:0250}", {"k": "v"}), 204)
+        for _ in range(8):
+            self.expect(standby.list("kv/long"), 200)
+        self.assert_sealing_wipes(standby, {PATH.encode()})
+
     def test_no_key_is_left_by_a_snapshot_that_is_taken_slowly(self):
         node = self.cluster(count=1).active()
         keys = Memory(node.process).locked_keys()

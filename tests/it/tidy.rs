@@ -30,7 +30,7 @@ const LAYERS: &[(&str, &[&str])] = &[
     ("record", &["clock", "proto"]),
     ("telemetry", &["clock", "rng"]),
     ("audit_log", &["clock", "crypto", "text"]),
-    ("request", &["clock", "proto", "record", "secret"]),
+    ("request", &["clock", "crypto", "proto", "record", "secret"]),
     ("costly", &["request"]),
     ("store", &["allocator", "clock", "record", "telemetry", "threads"]),
     (
@@ -100,6 +100,7 @@ const LAYERS: &[(&str, &[&str])] = &[
         "cluster",
         &[
             "clock",
+            "crypto",
             "log",
             "proto",
             "raft",

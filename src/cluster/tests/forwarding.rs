@@ -1,3 +1,4 @@
+use std::collections::BTreeSet;
 use std::io;
 
 use bytes::Bytes;
@@ -9,7 +10,7 @@ use super::harness::*;
 use crate::cluster::exchange::{LONG_BYTES_MAX, LONG_WAYS, SHORT_BYTES_MAX, Way};
 use crate::cluster::*;
 use crate::raft::Options;
-use crate::request::{Body, Error, Operation, Request};
+use crate::request::{Body, Error, Operation, Reply, Request};
 
 fn forwarded(path: &str) -> Forwarded {
     let request = Request { path: path.into(), operation: Operation::Update, ..Request::default() };
@@ -253,6 +254,28 @@ async fn long_requests_share_exchanges_of_their_own_but_for_the_longest() {
             _ = waits => panic!("nobody answers them"),
         }
     }
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 1)]
+async fn a_listing_comes_once_by_each_exchange_until_the_standby_seals() {
+    let world = World::of(&["a", "b"], Options::default()).await;
+    // All are kept, so that no two have one address by chance.
+    let mut told = Vec::new();
+    for _ in 0..2 {
+        open_long_ways(&world).await;
+        for _ in 0..4 * LONG_WAYS {
+            let outcome = send(&world, "b", "a", &listing("names")).await.unwrap();
+            let Outcome::Answered(Ok(Reply { body: Body::Forwarded(data), .. })) = outcome else {
+                panic!("{outcome:?}")
+            };
+            assert_eq!(data, serde_json::json!({ "keys": vec!["name"; 2000] }).to_string());
+            told.push(data);
+        }
+        world.node("b").cluster.close_forwarding();
+    }
+    // In each exchange: as it came, and the copy that is held.
+    let places: BTreeSet<_> = told.iter().map(|data| data.as_ptr()).collect();
+    assert_eq!(places.len(), 2 * LONG_WAYS * 2);
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 1)]

@@ -172,6 +172,7 @@ impl ForwardHandler for Echo {
                     Outcome::NotActive
                 }
                 "long" => Outcome::Answered(Err(Error::BadRequest("a".repeat(KEPT_BYTES_MAX)))),
+                "names" => Outcome::Answered(Ok(Reply::keys(vec!["name".to_owned(); 2000]))),
                 "panic" => panic!("as asked for"),
                 "large" => Outcome::Answered(Err(Error::BadRequest("a".repeat(MESSAGE_BYTES_MAX)))),
                 "standby" => Outcome::NotActive,
