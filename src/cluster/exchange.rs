@@ -330,6 +330,7 @@ pub(super) const KEPT_BYTES_MAX: usize = 1 << 20;
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::request::Reply;
 
     #[test]
     fn an_exchange_stays_open_while_a_request_comes_between_any_two_looks() {
@@ -350,5 +351,23 @@ mod tests {
             Call { requests: Some(mpsc::channel(1).0), last_tag: 1, waiting, ..Call::default() };
         call.end_if_unused_since(1);
         assert!(call.requests.is_some());
+    }
+
+    #[tokio::test]
+    async fn a_listing_that_is_taken_after_its_exchange_has_ended_is_not_held() {
+        let request = Request { operation: Operation::List.into(), ..Request::default() };
+        let question = Question::of(&request);
+        for has_ended in [false, true] {
+            let open = Call { requests: Some(mpsc::channel(1).0), ..Call::default() };
+            let (call, (sender, answer)) = (Arc::new(Mutex::new(open)), oneshot::channel());
+            let sent = Sent { call: Arc::clone(&call), tag: 1, answer, question, held: None };
+            let listing = Outcome::Answered(Ok(Reply::keys(vec!["name".to_owned(); 2000])));
+            assert!(sender.send(tagged(1, Ok((listing, 1)), &[])).is_ok());
+            if has_ended {
+                drop(Running(Arc::clone(&call)));
+            }
+            sent.answer().await.unwrap();
+            assert_eq!(lock(&call).listings.get(question.unwrap()).is_none(), has_ended);
+        }
     }
 }
