@@ -184,7 +184,8 @@ async fn a_node_that_was_sealed_opens_to_recovery_shares_alone() {
     let sealed = sealed(3, 2).await;
     let shares = &sealed.shares;
     for _ in 0..3 {
-        assert_eq!(sealed.give(&changed(&shares[0])).await.unwrap(), 1);
+        // One alone is changed: two changes of the same byte can cancel out.
+        assert_eq!(sealed.give(&shares[0]).await.unwrap(), 1);
         let told = sealed.give(&changed(&shares[1])).await.unwrap_err();
         assert!(matches!(told, Error::BadRequest(_)), "{told}");
         assert!(sealed.is_sealed());
