@@ -17,7 +17,7 @@
 //!   (one file of that size, over TLS); both of Debian's packages. `peers=proxy`: beside loads through a
 //!   standby, an nginx that passes the same requests to the active node.
 //! * `standby_reads=1`: the standbys of all clusters answer reads themselves; `0`: all forward them. Without it
-//!   each does as it does by default: OpenBao's answer, ours forward.
+//!   each does as it does by default: OpenBao's answer, ours forward all but transit's large requests without audit.
 //! * `goals=1`: the loads of `goals.rs`, or those that `work` names, and which of its goals are met; with
 //!   `peers=etcd,nginx` all but those of size, which `growth` judges. Without its peer a goal is not met.
 //! * `growth=secrets:1000,10000,100000`: the same at each of these sizes; also `leases`, `mounts`,

@@ -176,6 +176,18 @@ impl Broker {
         if self.rules.declared.iter().all(is_open) { Ok(open) } else { Err(Error::NotActive) }
     }
 
+    /// As [`Self::follow`], for a node that is to write no record: it opens no device.
+    ///
+    /// # Errors
+    /// [`Error::NotActive`] where there is one, be it stored or only declared by this node's configuration.
+    pub fn expect_none(&self, core: &mut Scope<'_>) -> Result<Devices, Error> {
+        let has_fixed = !self.fixed.read().unwrap_or_else(PoisonError::into_inner).is_empty();
+        if has_fixed || !self.rules.declared.is_empty() || AuditStore::new(core).has_devices()? {
+            return Err(Error::NotActive);
+        }
+        Ok(self.none.clone())
+    }
+
     /// Opens what was enabled and closes what was disabled since the last call. `core`: the root
     /// namespace's; what it notes makes a request run again that a change has overtaken.
     ///

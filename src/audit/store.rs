@@ -87,6 +87,11 @@ impl<'s, 't> AuditStore<'s, 't> {
         Ok(devices)
     }
 
+    /// As [`Self::devices`] would say, without reading any.
+    pub(super) fn has_devices(&mut self) -> Result<bool, Error> {
+        Ok(!self.scope.list(DIRECTORY)?.is_empty())
+    }
+
     /// `path` with its trailing slash.
     ///
     /// # Errors

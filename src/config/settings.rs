@@ -66,8 +66,8 @@ stanza! {
         pub reported_version: Version = "1.19.0",
         /// Whether sys/raw is open to those whose policy allows it.
         pub raw_storage_endpoint: bool = "false",
-        /// Whether the active node answers all reads; else standbys answer theirs, as new as its.
-        pub disable_standby_reads: bool = "true",
+        /// True: standbys forward everything. False: they answer reads, as new as the active node's. Not set: they forward all but large requests to transit, and those too where there is an audit device.
+        pub disable_standby_reads: Option<bool>,
         /// Whether responses name the host, in `X-Vault-Hostname`.
         pub enable_response_header_hostname: bool = "false",
         /// Whether responses name the node, in `X-Vault-Raft-Node-ID`.

@@ -2,7 +2,7 @@
 
 use tokio::time::Instant;
 
-use super::{Known, Pipeline, ROOT_CORE};
+use super::{Known, Pipeline, ROOT_CORE, StandbyAnswers};
 use crate::audit::{Devices, Record, Side};
 use crate::request::{Error, Request};
 use crate::telemetry::trace::{self, Span};
@@ -35,10 +35,10 @@ impl Pipeline {
     /// Those that a request is told to.
     pub(super) fn audit_devices(&self, txn: &mut Txn) -> Result<Devices, Error> {
         let mut core = txn.scope(ROOT_CORE);
-        if self.reads_only {
-            self.audit.follow_as_standby(&mut core)
-        } else {
-            self.audit.follow(&mut core)
+        match self.standby {
+            None => self.audit.follow(&mut core),
+            Some(StandbyAnswers::Reads) => self.audit.follow_as_standby(&mut core),
+            Some(StandbyAnswers::LargeComputations) => self.audit.expect_none(&mut core),
         }
     }
 

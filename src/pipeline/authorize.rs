@@ -237,7 +237,7 @@ impl Pipeline {
         }
         let mut spent = Spent::NotLast;
         if entry.num_uses > 0 {
-            if self.reads_only {
+            if self.reads_only() {
                 // Each use is counted in the log.
                 return Err(Error::NotActive);
             }

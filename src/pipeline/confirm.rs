@@ -41,7 +41,7 @@ impl Pipeline {
             *confirmation = Confirmation::Outstanding;
         }
         let reads =
-            self.reads_only || request.operation == Operation::Read || request.operation.lists();
+            self.reads_only() || request.operation == Operation::Read || request.operation.lists();
         if reads && *confirmation == Confirmation::Outstanding {
             *confirmation = Confirmation::Quorum;
         }

@@ -22,6 +22,7 @@ mod unmount;
 mod verdict;
 mod wrap;
 
+pub use reader::StandbyAnswers;
 pub use revocation::{ACT_TIME_MAX, Ended, Leases};
 
 use std::sync::Arc;
@@ -73,8 +74,8 @@ pub struct Pipeline {
     once: Once,
     /// Requests that lost a record to another.
     queues: Locks<Option<Contested>>,
-    /// This node does not lead: see [`reader`].
-    reads_only: bool,
+    /// `None` unless this node does not lead: see [`reader`].
+    standby: Option<StandbyAnswers>,
 }
 
 /// What the pipeline is made of.
@@ -133,7 +134,7 @@ impl Pipeline {
             measured: Measured::default(),
             once: Once::default(),
             queues: Locks::default(),
-            reads_only: false,
+            standby: None,
         }
     }
 
@@ -449,7 +450,7 @@ impl Pipeline {
             return self.confirm(txn, known.confirmation).await;
         }
         // Its log would refuse the entry: no room is waited for.
-        if self.reads_only {
+        if self.reads_only() {
             return Err(Error::NotActive);
         }
         let batch = match txn.into_batch() {

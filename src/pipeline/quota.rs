@@ -36,7 +36,7 @@ impl Pipeline {
         known: &mut Known,
         target: Option<&Target>,
     ) -> Result<(), Error> {
-        if self.reads_only {
+        if self.reads_only() {
             return self.refuse_of_active(txn, request, target);
         }
         if known.rate_headers.is_some() {

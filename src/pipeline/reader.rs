@@ -6,14 +6,24 @@ use std::sync::Arc;
 use super::{Known, Parts, Pipeline, log_error, past};
 use crate::log::ReplicatedLog;
 use crate::namespace;
-use crate::request::{Error, Operation, Request};
+use crate::request::{Error, Operation, Request, json};
 use crate::router::Target;
 use crate::txn::Txn;
+
+/// What a standby answers itself, as far as it changes and counts nothing.
+#[derive(Clone, Copy, Debug, Eq, PartialEq)]
+pub enum StandbyAnswers {
+    /// Reads, lists and all that is computed; they are in its own audit log.
+    Reads,
+    /// What is computed of [`LARGE_BYTES`] or more, which costs more to forward than to do. Only while the cluster has
+    /// no audit device: who has not asked for standby reads looks for all records at the active node.
+    LargeComputations,
+}
 
 impl Pipeline {
     /// Of the same parts. `log` refuses every entry, so that nothing can be changed by mistake.
     #[must_use]
-    pub fn reader(&self, log: Arc<dyn ReplicatedLog>) -> Self {
+    pub fn reader(&self, log: Arc<dyn ReplicatedLog>, answers: StandbyAnswers) -> Self {
         let reader = Self::new(Parts {
             audit: self.audit.clone(),
             barrier: self.barrier.clone(),
@@ -24,15 +34,26 @@ impl Pipeline {
             ttl: self.ttl,
             value_bytes_max: self.value_bytes_max,
         });
-        Self { reads_only: true, ..reader }
+        Self { standby: Some(answers), ..reader }
+    }
+
+    /// Whether it is a [`Self::reader`] that takes everyday requests.
+    pub fn answers_reads(&self) -> bool {
+        self.standby == Some(StandbyAnswers::Reads)
+    }
+
+    pub(super) fn reads_only(&self) -> bool {
+        self.standby.is_some()
     }
 
     /// Whether it is worth a try, which begins with a question to the leader: writes are not to wait for that.
     /// A guess, by what this node has applied so far; nothing is answered on it.
     pub async fn may_answer(&self, request: &Request) -> bool {
         match request.operation {
-            Operation::Read | Operation::List | Operation::Help => true,
-            Operation::Update => Box::pin(self.seems_to_compute(request)).await.unwrap_or(false),
+            Operation::Read | Operation::List | Operation::Help => self.answers_reads(),
+            Operation::Update if self.answers_reads() || is_large(request) => {
+                Box::pin(self.seems_to_compute(request)).await.unwrap_or(false)
+            }
             _ => false,
         }
     }
@@ -40,6 +61,9 @@ impl Pipeline {
     async fn seems_to_compute(&self, request: &Request) -> Result<bool, Error> {
         let point = self.log.begin_unconfirmed().await.map_err(log_error)?;
         let mut txn = self.barrier.begin(point, self.clock.now())?;
+        if !self.answers_reads() {
+            self.audit_devices(&mut txn)?;
+        }
         let resolved = namespace::resolve(&mut txn, &request.namespace, &request.path)?;
         let target = self.router.resolve(&mut txn, &resolved.namespace, &resolved.path)?;
         Ok(target.and_then(|target| target.found).is_some_and(|found| found.computes))
@@ -48,7 +72,9 @@ impl Pipeline {
     /// Whether an earlier sending of the request has taken effect since this try began, and may have had the
     /// token's last use. The active node lets one wait for the other; a standby applies it whenever it comes.
     pub(super) fn is_overtaken(&self, request: &Request, known: &Known) -> Result<bool, Error> {
-        let Some(view) = known.view.as_ref().filter(|_| self.reads_only) else { return Ok(false) };
+        let Some(view) = known.view.as_ref().filter(|_| self.reads_only()) else {
+            return Ok(false);
+        };
         Ok(self.recall(request, view.as_ref())?.is_some())
     }
 
@@ -82,3 +108,10 @@ impl Pipeline {
         Ok(())
     }
 }
+
+fn is_large(request: &Request) -> bool {
+    json::room_for_object(&request.params) >= LARGE_BYTES
+}
+
+/// Of a request's parameters, as JSON. To forward a few times as much doubles what encrypting it costs.
+const LARGE_BYTES: usize = 4096;

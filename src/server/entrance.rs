@@ -65,7 +65,8 @@ impl Entrance {
 impl Handler for Entrance {
     fn only_forwards(&self) -> bool {
         self.service.get().is_some_and(|service| {
-            service.reader.get().is_none() && service.control.consensus.role() != Role::Active
+            !service.reader.get().is_some_and(|reader| reader.answers_reads())
+                && service.control.consensus.role() != Role::Active
         })
     }
 

@@ -8,15 +8,15 @@ use base64::engine::general_purpose::STANDARD;
 use super::Node;
 use super::consensus::{Consensus, Role};
 use super::service::Service;
+use crate::pipeline::StandbyAnswers;
 use crate::request::{Error, Reply, Request};
 
 impl Node {
-    /// From now on this node answers reads while another leads, as of the moment at which they
+    /// From now on this node answers these while another leads, as of the moment at which they
     /// come. Only the first call counts.
-    pub fn read_on_standby(&self) {
+    pub fn answer_on_standby(&self, answers: StandbyAnswers) {
         if let Some(log) = self.control.consensus.follower_log() {
-            // A second reader would be the same.
-            drop(self.service.reader.set(Arc::new(self.pipeline.reader(log))));
+            drop(self.service.reader.set(Arc::new(self.pipeline.reader(log, answers))));
         }
     }
 }

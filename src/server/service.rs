@@ -38,7 +38,7 @@ pub struct Service {
     held: Semaphore,
     origin: Origin,
     pub(super) sent_on: SentOn,
-    /// Answers reads while another node leads; empty where that is switched off.
+    /// Answers what changes nothing while another node leads; empty where that is switched off.
     pub(super) reader: OnceLock<Arc<Pipeline>>,
 }
 

@@ -25,7 +25,7 @@ use crate::config::{
     UserLockouts, env,
 };
 use crate::framework::TtlLimits;
-use crate::pipeline::VALUE_BYTES_MAX;
+use crate::pipeline::{StandbyAnswers, VALUE_BYTES_MAX};
 use crate::raft::{Options, Profile, Timing};
 use crate::rng::{Rng, SystemRng};
 #[cfg(feature = "sled")]
@@ -81,8 +81,10 @@ pub async fn start(config: &Config) -> Result<Running, StartError> {
         value_bytes_max,
     };
     let node = Node::new(parts)?;
-    if !config.settings.disable_standby_reads {
-        node.read_on_standby();
+    match config.settings.disable_standby_reads {
+        None => node.answer_on_standby(StandbyAnswers::LargeComputations),
+        Some(false) => node.answer_on_standby(StandbyAnswers::Reads),
+        Some(true) => {}
     }
     let running = Running::new(node, doors);
     running.join(targets);

@@ -121,6 +121,22 @@ class StandbyReads(Case):
         told = [(node.folder / "audit.log").read_text().count(answer["request_id"]) for node in (standby, active)]
         self.assertEqual(told, [2, 0])
 
+    def test_a_standby_computes_what_is_large_unless_it_is_told_not_to_or_declares_a_device(self):
+        declared = 'audit "file" "log" {\n  options { file_path = "audit.log" }\n}\n'
+        large, here = {"plaintext": "A" * 4096}, {"X-Vault-No-Request-Forwarding": "1"}
+        for more, status in (("", 200), ("disable_standby_reads = true\n", 307), (declared, 307)):
+            with self.subTest(more):
+                cluster = Cluster(tempfile.mkdtemp(dir=self.folder), count=2, more_configuration=more)
+                self.addCleanup(cluster.stop)
+                cluster.start()
+                active, standby = cluster.active(), cluster.standbys()[0]
+                self.expect(active.write("sys/mounts/t", {"type": "transit"}), 204)
+                # Each needs the standby, which so learns that the mount is there.
+                for path in ("t/keys/k", "t/keys/k/rotate", "t/keys/k/rotate"):
+                    self.expect(active.write(path, {}), 200)
+                wait_for(f"{status}", lambda: standby.send("POST", "t/encrypt/k", large, headers=here).status == status)
+                self.expect(standby.send("GET", "t/keys/k", headers=here), 307)
+
     def ask(self, node, method, body=None, headers=None):
         """`None` where the node is down."""
         try:

@@ -7,6 +7,7 @@ use bytes::Bytes;
 use serde_json::json;
 use strongroom::clock::Timestamp;
 use strongroom::log::{BoxFuture, LogError, Point, ReplicatedLog};
+use strongroom::pipeline::StandbyAnswers;
 use strongroom::record::{
     Applied, Directory, Part, Record, Remembered, RequestId, Revision, Staged, StoredDirectory,
     StoredKey, SystemKey, View, ViewError, VisitRecord,
@@ -93,7 +94,8 @@ fn repeated_request_is_not_refused_for_the_last_use_that_it_has_had_itself() {
 
     let point = server.block_on(server.log.begin()).unwrap();
     let view = Arc::new(Late { point: point.clone(), looks: AtomicUsize::new(0) });
-    let reader = server.pipeline.reader(Arc::new(Following(Point { view, ..point })));
+    let reader =
+        server.pipeline.reader(Arc::new(Following(Point { view, ..point })), StandbyAnswers::Reads);
     server.audited();
     assert_eq!(data(server.block_on(reader.handle(&read(1))).unwrap())["v"], 1);
     assert_eq!(server.audited(), ["read kv/a: allowed again", "replied again"]);

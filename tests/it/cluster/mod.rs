@@ -115,8 +115,9 @@ fn config(folder: &TempDir, name: &str, storage: &str) -> Config {
     } else {
         String::new()
     };
+    // A test that wants a standby to answer tells its node.
     let text = format!(
-        "storage \"raft\" {{\n path = {data:?}\n node_id = {name:?}\n \
+        "disable_standby_reads = true\nstorage \"raft\" {{\n path = {data:?}\n node_id = {name:?}\n \
          performance_multiplier = {PATIENCE}\n {join}\n {storage}\n}}\n\
          listener \"tcp\" {{\n address = \"127.0.0.1:0\"\n\
          cluster_address = \"127.0.0.1:0\"\n tls_disable = true\n}}\n"

@@ -7,6 +7,7 @@ use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use serde_json::{Value, json};
 use strongroom::http::Answer;
+use strongroom::pipeline::StandbyAnswers;
 use strongroom::request::wire::with_data_read;
 use strongroom::request::{Body, Error, Operation, Request};
 use strongroom::secret::Secret;
@@ -51,7 +52,7 @@ async fn reading() -> ([Node; 3], String) {
     let (nodes, _, root) = three().await;
     nodes[0].write("sys/mounts/kv", &root, json!({ "type": "kv" })).await.unwrap();
     for node in &nodes {
-        node.running.node.read_on_standby();
+        node.running.node.answer_on_standby(StandbyAnswers::Reads);
     }
     (nodes, root)
 }
@@ -62,7 +63,7 @@ async fn index_of_an_answer_is_found_through_every_node_and_one_that_never_was_i
     a.write("sys/mounts/kv", &root, json!({ "type": "kv" })).await.unwrap();
     for (node, reads_itself) in [(&a, false), (&b, false), (&c, true)] {
         if reads_itself {
-            node.running.node.read_on_standby();
+            node.running.node.answer_on_standby(StandbyAnswers::Reads);
         }
         b.write("kv/x", &root, json!({ "v": 1 })).await.unwrap();
         let index = read(&b, "kv/x", &root, &[]).await.headers["x-vault-index"].clone();
@@ -221,7 +222,7 @@ async fn write_is_neither_tried_by_a_standby_nor_taken_where_it_is_tried() {
     let ([a, _b, _c], root) = with_a_key().await;
     // Over a log that would take the entry.
     let pipeline = &a.running.node.pipeline;
-    let reader = pipeline.reader(pipeline.log.clone());
+    let reader = pipeline.reader(pipeline.log.clone(), StandbyAnswers::Reads);
     let nothing = json!({});
     assert!(reader.may_answer(&post("t/random", &root, &nothing)).await);
     for path in ["t/keys/k/rotate", "kv/encrypt/k", "nowhere/encrypt/k", "auth/token/create"] {
@@ -235,6 +236,63 @@ async fn write_is_neither_tried_by_a_standby_nor_taken_where_it_is_tried() {
         let outcome = reader.handle(&request).await;
         assert!(matches!(outcome, Err(Error::NotActive)), "{}: {outcome:?}", request.path);
     }
+}
+
+/// As [`with_a_key`], of standbys that answer no reads; and what is large to encrypt.
+async fn computing() -> ([Node; 3], String, Value) {
+    let (nodes, _, root) = three().await;
+    for node in &nodes {
+        node.running.node.answer_on_standby(StandbyAnswers::LargeComputations);
+    }
+    nodes[0].write("sys/mounts/t", &root, json!({ "type": "transit" })).await.unwrap();
+    nodes[0].write("t/keys/k", &root, json!({})).await.unwrap();
+    let large = json!({ "plaintext": "A".repeat(4096) });
+    let computes = async || computed(&nodes[1], post("t/encrypt/k", &root, &large)).await.is_some();
+    until("the standby knows the mount", computes).await;
+    (nodes, root, large)
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn standby_that_answers_no_reads_computes_what_is_large_and_nothing_else() {
+    let ([a, b, _c], root, large) = computing().await;
+    a.write("sys/mounts/kv", &root, json!({ "type": "kv" })).await.unwrap();
+    a.write("t/keys/k/rotate", &root, json!({})).await.unwrap();
+    let sealed = computed(&b, post("t/encrypt/k", &root, &large)).await.unwrap().unwrap();
+    assert_eq!(sealed["key_version"], 2);
+    assert_eq!(a.write("t/decrypt/k", &root, sealed).await.unwrap(), large);
+    let once = made(&a, &root, json!({ "num_uses": 1 })).await;
+    let small = json!({ "plaintext": "A".repeat(4000) });
+    for (why, request) in [
+        ("small", post("t/encrypt/k", &root, &small)),
+        ("a write", post("kv/x", &root, &large)),
+        ("a read", Request { operation: Operation::Read, ..post("t/keys/k", &root, &large) }),
+        ("a use to count", post("t/encrypt/k", &once, &large)),
+    ] {
+        assert!(computed(&b, request).await.is_none(), "{why}");
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn standby_that_answers_no_reads_computes_nothing_while_there_is_an_audit_device() {
+    let ([a, b, _c], root, large) = computing().await;
+    let request = post("t/encrypt/k", &root, &large);
+    let folder = tempfile::tempdir().unwrap();
+    let file = folder.path().join("audit.log");
+    let device = json!({ "type": "file", "options": { "file_path": file } });
+    a.write("sys/audit/file", &root, device).await.unwrap();
+    assert!(computed(&b, request.clone()).await.is_none());
+    b.write("t/encrypt/k", &root, large).await.unwrap();
+    assert_eq!(std::fs::read_to_string(&file).unwrap().matches("t/encrypt/k").count(), 2);
+
+    // Neither where it has guessed by a state without the device, nor does it ask the leader in vain.
+    let pipeline = &a.running.node.pipeline;
+    let reader = pipeline.reader(pipeline.log.clone(), StandbyAnswers::LargeComputations);
+    let outcome = reader.handle(&request).await;
+    assert!(matches!(outcome, Err(Error::NotActive)), "{outcome:?}");
+    assert!(!reader.may_answer(&request).await);
+
+    a.ask(Operation::Delete, "sys/audit/file", &root, json!({})).await.unwrap();
+    until("it computes again", async || computed(&b, request.clone()).await.is_some()).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]

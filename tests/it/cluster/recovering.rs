@@ -6,6 +6,7 @@ use std::sync::Arc;
 use futures_util::{FutureExt as _, StreamExt as _};
 use serde_json::{Value, json};
 use strongroom::http::{Answer, Handler as _, Upload};
+use strongroom::pipeline::StandbyAnswers;
 use strongroom::request::wire::with_data_read;
 use strongroom::request::{Body, Error, Operation, Request};
 use strongroom::secret::Secret;
@@ -88,7 +89,7 @@ async fn secrets_are_read_and_brought_back_through_any_node() {
     a.ask(Operation::Delete, "one/a/b", &root, json!({})).await.unwrap();
     a.ask(Operation::Delete, "cubbyhole/x", &root, json!({})).await.unwrap();
     // The snapshot is with the active node all the same.
-    c.running.node.read_on_standby();
+    c.running.node.answer_on_standby(StandbyAnswers::Reads);
     for node in [&a, &b, &c] {
         assert_eq!(ask(node, &root, &format!("{LOAD}/"), None).await.unwrap()["keys"], json!([id]));
         assert_eq!(ask(node, &root, "one/a/", Some(id)).await.unwrap()["keys"], json!(["b"]));
