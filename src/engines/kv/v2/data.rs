@@ -8,7 +8,7 @@ use super::secret::Secret;
 use super::{AtPath, readable, writable};
 use crate::clock::Timestamp;
 use crate::duration::SignedDuration;
-use crate::framework::Call;
+use crate::framework::{Call, InPlace};
 use crate::request::{Error, Reply, Request};
 
 #[derive(Deserialize, JsonSchema)]
@@ -126,7 +126,7 @@ pub(super) struct WriteData {
     /// Where the secret is.
     path: String,
     /// An object: the secret.
-    data: Option<Value>,
+    data: Option<InPlace>,
     /// An object: `cas` is the version that this one replaces, 0 where there must be none.
     options: Option<Value>,
 }
@@ -181,14 +181,11 @@ pub(super) async fn delete(call: &mut Call<'_>, input: AtPath) -> Result<Reply, 
     Ok(Reply::default())
 }
 
-/// As in Vault, null is data; none at all is an error. What the client sent, not what was made of
-/// it for the handler: on that way a number `-0` becomes `0`.
-fn given<'r>(request: &'r Request, data: Option<&'r Value>) -> Result<&'r Value, Error> {
-    match data {
-        Some(data @ Value::Object(_)) => {
-            let sent = request.params.get("data").filter(|sent| sent.is_object());
-            Ok(sent.unwrap_or(data))
-        }
+/// As in Vault, null is data; none at all is an error. What the client sent, not a copy that was made
+/// for the handler: on that way a number `-0` becomes `0`.
+fn given<'r>(request: &'r Request, data: Option<&InPlace>) -> Result<&'r Value, Error> {
+    match data.map(|data| data.value(request)) {
+        Some(data @ Value::Object(_)) => Ok(data),
         Some(_) => Err(not_object("data")),
         None if request.params.contains_key("data") => Ok(&Value::Null),
         None => Err(Error::bad_request("no data provided")),
