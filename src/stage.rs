@@ -15,9 +15,12 @@ pub struct Stages(AtomicUsize);
 pub struct Entered<'s>(&'s Stages);
 
 impl Stages {
-    pub fn enter(&self) -> Entered<'_> {
-        self.0.fetch_add(1, Ordering::Relaxed);
-        Entered(self)
+    /// For a request with a body of so many `bytes`. A long one does not count: such would push each other's data out of the caches.
+    pub fn enter(&self, bytes: usize) -> Option<Entered<'_>> {
+        (bytes <= BYTES_MAX).then(|| {
+            self.0.fetch_add(1, Ordering::Relaxed);
+            Entered(self)
+        })
     }
 
     /// Lets the tasks that are ready run first. It waits for nothing else, unlike tokio's `yield_now`, and not
@@ -42,6 +45,9 @@ impl Drop for Entered<'_> {
 }
 
 const TOGETHER_MIN: usize = 3;
+
+/// A dozen of these, with what is made of them, fill a processor's own cache.
+const BYTES_MAX: usize = 32 << 10;
 
 #[cfg(test)]
 mod tests;

@@ -109,7 +109,8 @@ impl Service {
             Verdict::Refused(refusal) => (Err(refusal), None),
         };
         async move {
-            let _entered = (!self.handler.only_forwards()).then(|| self.stages.enter());
+            let bytes = usize::try_from(body.size_hint().lower()).unwrap_or(usize::MAX);
+            let _entered = (!self.handler.only_forwards()).then(|| self.stages.enter(bytes));
             self.stages.next().await;
             let answered = match admission {
                 Ok(Admission::Handled(admitted)) => self.answer(admitted, body).await,

@@ -42,6 +42,7 @@ impl Pipeline {
         known.mount = target.map(|target| target.entry.clone());
         self.admit(&mut txn, request, known, target).await?;
         known.classify(request.operation, target);
+        self.next_stage(known).await;
         let begun = Instant::now();
         let verdict = self.authorize(&mut txn, request, known, target).await?;
         self.measured.check(begun.elapsed());
@@ -54,12 +55,8 @@ impl Pipeline {
             self.record(request, known, Side::Request(refusal.as_ref())).await?;
             known.audited = true;
         }
-        // What is read of another time is nothing to act on.
-        let acts_outside = asked == Asked::Reply
-            && past::wanted(request).is_none()
-            && target
-                .and_then(|target| target.found)
-                .is_some_and(|found| found.acts(known.operation));
+        self.next_stage(known).await;
+        let acts_outside = asked == Asked::Reply && acts_outside(request, known, target);
         if refusal.is_some() || acts_outside {
             revoke_spent(&mut txn, spent, known)?;
             if refusal.is_none() {
@@ -233,4 +230,10 @@ impl Pipeline {
             (other, _) => Box::pin(self.unsettled(other, request, known)).await.map(Some),
         }
     }
+}
+
+/// What is read of another time is nothing to act on.
+fn acts_outside(request: &Request, known: &Known, target: Option<&Target>) -> bool {
+    let found = target.and_then(|target| target.found);
+    past::wanted(request).is_none() && found.is_some_and(|found| found.acts(known.operation))
 }

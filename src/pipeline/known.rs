@@ -28,6 +28,8 @@ pub(super) struct Known {
     pub(super) is_query: bool,
     /// A query that has lost once: it reads one point of the state, see [`crate::record::pinned`].
     pub(super) is_pinned: bool,
+    /// It takes its steps together with others. Not after its first try: the longer one takes, the more may change meanwhile.
+    pub(super) is_staged: bool,
     pub(super) audited: bool,
     /// It had taken effect before.
     pub(super) is_repeated: bool,

@@ -36,9 +36,10 @@ use crate::framework::{Context, Needs, TtlLimits};
 use crate::log::ReplicatedLog;
 use crate::namespace;
 use crate::record::{Applied, Contested, LockMode, RequestId};
-use crate::request::{Caller, Error, Operation, Question, Reply, Request};
+use crate::request::{Caller, Error, Operation, Question, Reply, Request, json};
 use crate::rng::Rng;
 use crate::router::{Router, Target};
+use crate::stage::Stages;
 use crate::telemetry::trace::{self, Span};
 use crate::txn::Txn;
 use confirm::Confirmation;
@@ -72,6 +73,8 @@ pub struct Pipeline {
     places: lease_quota::Places,
     measured: Measured,
     once: Once,
+    /// Routing, the check of the caller, the handler, the batch, and its sealing.
+    stages: Stages,
     /// Requests that lost a record to another.
     queues: Locks<Option<Contested>>,
     /// `None` unless this node does not lead: see [`reader`].
@@ -133,6 +136,7 @@ impl Pipeline {
             places: lease_quota::Places::default(),
             measured: Measured::default(),
             once: Once::default(),
+            stages: Stages::default(),
             queues: Locks::default(),
             standby: None,
         }
@@ -186,10 +190,13 @@ impl Pipeline {
         let deadline = begun + REQUEST_TIME_MAX;
         let mut span = Span::begin("handle", trace::Step::Inner, &request.id);
         let _turn = self.once.turn(request, deadline).await?;
-        let mut known = Known::of(request, sent);
+        let entered = self.stages.enter(json::room_for_object(&request.params));
+        let mut known = Known { is_staged: entered.is_some(), ..Known::of(request, sent) };
         let outcome = loop {
             // On the heap, as what follows: it is large, and whoever awaits it is larger yet.
-            match guarded(Box::pin(self.attempt(request, asked, &mut known))).await {
+            let attempt = guarded(Box::pin(self.attempt(request, asked, &mut known))).await;
+            known.is_staged = false;
+            match attempt {
                 Ok(Attempt::Done(outcome)) => break *outcome,
                 Ok(Attempt::Conflict(contested, mode)) => {
                     self.measured.conflict();
@@ -429,6 +436,13 @@ impl Pipeline {
         }
     }
 
+    /// Lets other requests come as far as this one: see [`crate::stage`].
+    async fn next_stage(&self, known: &Known) {
+        if known.is_staged {
+            self.stages.next().await;
+        }
+    }
+
     /// Boxed, as wherever the pipeline passes one on: an `async fn` has room for each argument twice.
     async fn begin(&self) -> Result<Box<Txn>, Error> {
         if self.barrier.is_sealed() {
@@ -453,6 +467,7 @@ impl Pipeline {
         if self.reads_only() {
             return Err(Error::NotActive);
         }
+        self.next_stage(known).await;
         let batch = match txn.into_batch() {
             Ok(Some(batch)) => batch,
             Ok(None) if known.confirmation == Confirmation::Outstanding => {
@@ -467,6 +482,7 @@ impl Pipeline {
         }
         let repeat = self.repeat(request, step, outcome);
         let finished = repeat.finished.clone();
+        self.next_stage(known).await;
         let proposed = async {
             let entry = self.barrier.seal(batch, repeat)?;
             let begun = Instant::now();

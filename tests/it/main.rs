@@ -33,6 +33,7 @@ mod parity;
 mod restrictions;
 mod routing;
 mod server;
+mod stages;
 mod sys;
 mod tidy;
 mod token;

@@ -231,6 +231,7 @@ const LAYERS: &[(&str, &[&str])] = &[
             "rng",
             "router",
             "secret",
+            "stage",
             "telemetry",
             "text",
             "txn",

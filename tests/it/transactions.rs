@@ -4,6 +4,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
+use futures_util::future::{try_join, try_join_all};
 use serde_json::{Value, json};
 use strongroom::framework::{AnyParams, Call, Engine, Mount, NoParams, Route};
 use strongroom::log::{BoxFuture, ReplicatedLog as _};
@@ -270,14 +271,14 @@ fn sixty_four_writers_of_one_record_see_no_error_and_lose_no_update() {
 
 #[test]
 fn requests_under_way_when_their_token_is_renewed_try_again_together() {
-    /// Notes when it begins and ends.
-    async fn slowly(
-        call: &mut Call<'_, Arc<std::sync::Mutex<String>>>,
-        _: AnyParams,
-    ) -> Result<Reply, Error> {
-        call.state.lock().unwrap().push('(');
+    type Runs = Arc<(std::sync::Mutex<String>, tokio::sync::RwLock<()>)>;
+    /// Notes when it begins and ends, which is not while the gate is held.
+    async fn slowly(call: &mut Call<'_, Runs>, _: AnyParams) -> Result<Reply, Error> {
+        let (runs, gate) = &**call.state;
+        runs.lock().unwrap().push('(');
+        drop(gate.read().await);
         tokio::task::yield_now().await;
-        call.state.lock().unwrap().push(')');
+        runs.lock().unwrap().push(')');
         if call.request.operation == Operation::Update {
             let path = item(call);
             call.storage.put(&path, &1)?;
@@ -285,18 +286,26 @@ fn requests_under_way_when_their_token_is_renewed_try_again_together() {
         Ok(Reply::default())
     }
     let route = Route::new("{name}", "Let others run.").read(slowly).write(slowly);
-    let (engine, runs) = (Engine::new("box", "", [route]).unwrap(), Arc::default());
-    let server = Server::with_mounts(vec![("box/", engine.mount(Arc::clone(&runs)).into())]);
+    let (engine, state) = (Engine::new("box", "", [route]).unwrap(), Runs::default());
+    let server = Server::with_mounts(vec![("box/", engine.mount(Arc::clone(&state)).into())]);
+    let (runs, gate) = &*state;
     let made = server.write("auth/token/create", &json!({"ttl": "1h"})).unwrap();
     let token = made.auth.unwrap().client_token;
     let start = |operation, path: &str| server.start(operation, path, &Value::Null, &token);
     for operation in [Operation::Read, Operation::Update] {
         runs.lock().unwrap().clear();
-        let mut all = Vec::from(["box/a", "box/b", "box/c"].map(|path| start(operation, path)));
-        all.push(start(Operation::Update, "auth/token/renew-self"));
-        server.block_on(futures_util::future::try_join_all(all)).unwrap();
-        // Each begins again as soon as it has lost, and before any has ended again.
-        assert_eq!(*runs.lock().unwrap(), "((()()()()))", "{operation:?}");
+        let all = ["box/a", "box/b", "box/c"].map(|path| start(operation, path));
+        let held = gate.try_write().unwrap();
+        let renewal = async {
+            while *runs.lock().unwrap() != "(((" {
+                tokio::task::yield_now().await;
+            }
+            start(Operation::Update, "auth/token/renew-self").await.inspect(|_| drop(held))
+        };
+        server.block_on(try_join(try_join_all(all), renewal)).unwrap();
+        // All have begun again before any has ended again.
+        let runs = runs.lock().unwrap();
+        assert!(runs.len() == 12 && runs.ends_with("()))"), "{operation:?}: {runs}");
     }
 }
 
