@@ -46,7 +46,7 @@ impl Drop for Entered<'_> {
 
 const TOGETHER_MIN: usize = 3;
 
-/// A dozen of these, with what is made of them, fill a processor's own cache.
+/// Not tuned: stages were seen to help bodies of 1 KiB, and not those of 137.
 const BYTES_MAX: usize = 32 << 10;
 
 #[cfg(test)]

@@ -113,5 +113,5 @@ fn is_large(request: &Request) -> bool {
     json::room_for_object(&request.params) >= LARGE_BYTES
 }
 
-/// Of a request's parameters, as JSON. To forward a few times as much doubles what encrypting it costs.
+/// Of a request's parameters, as JSON. Not tuned: to forward 1 KiB adds up to half of what encrypting it costs, and 100 KiB more than all of it.
 const LARGE_BYTES: usize = 4096;
