@@ -3,7 +3,8 @@
 use std::sync::Arc;
 
 use bytes::Bytes;
-use futures_util::future::join_all;
+use futures_util::FutureExt as _;
+use futures_util::future::{join_all, try_join_all};
 use serde_json::json;
 use strongroom::log::{BoxFuture, LogError, MemoryLog, Point, ReplicatedLog};
 use strongroom::record::Applied;
@@ -23,6 +24,28 @@ fn all_are_checked_before_any_is_answered_unless_they_are_long() {
         server.block_on(join_all(["kv/a", "kv/b", "kv/c"].map(write)));
         let step = |line: String| if line == "replied" { 'a' } else { 'c' };
         assert_eq!(server.audited().into_iter().map(step).collect::<String>(), wanted);
+    }
+}
+
+/// Without one of these a request only costs more, which no count of instructions shows.
+#[test]
+fn a_write_lets_others_catch_up_four_times_and_a_read_twice() {
+    let server = Server::through(|log| Arc::new(Distant(log)));
+    server.mount("kv/", "kv", &[]);
+    let turns = |operation, bytes| {
+        let secret = json!({ "v": "a".repeat(bytes) });
+        let start = |name| server.start(operation, name, &secret, &server.root);
+        let (mut all, mut turns) = (try_join_all(["kv/a", "kv/b", "kv/c"].map(start)), 0);
+        let counted = std::future::poll_fn(|context| {
+            turns += 1;
+            all.poll_unpin(context)
+        });
+        server.block_on(counted).unwrap();
+        turns
+    };
+    turns(Operation::Update, 1);
+    for (operation, wanted) in [(Operation::Update, 4), (Operation::Read, 2)] {
+        assert_eq!(turns(operation, 2) - turns(operation, 40_000), wanted, "{operation:?}");
     }
 }
 

@@ -526,31 +526,6 @@ fn nothing_runs_before_the_devices_of_the_configuration_are_enabled() {
 }
 
 #[test]
-fn a_standby_answers_once_the_devices_of_its_configuration_are_enabled() {
-    let mut device = StoredDevice::new("declared/".into(), "file".into(), &SystemRng);
-    device.options.insert("file_path".into(), "discard".into());
-    let server = Server::declaring(vec![device.clone()]);
-    let follows_with = |stored: Option<StoredDevice>| {
-        let put = server.pipeline.internal(|txn| {
-            let mut core = txn.scope("root/core/");
-            let mut store = strongroom::audit::AuditStore::new(&mut core);
-            stored.iter().try_for_each(|stored| store.put(stored))
-        });
-        server.block_on(put).unwrap();
-        let broker = &server.pipeline.audit;
-        let follow =
-            server.pipeline.internal(|txn| broker.follow_as_standby(&mut txn.scope("root/core/")));
-        server.block_on(follow).is_ok()
-    };
-    assert!(!follows_with(None));
-    device.declared = true;
-    let mut other = device.clone();
-    other.options.insert("hmac_accessor".into(), "false".into());
-    assert!(!follows_with(Some(other)));
-    assert!(follows_with(Some(device)));
-}
-
-#[test]
 fn two_devices_do_not_write_to_one_file() {
     let audited = Audited::new();
     audited.enable("one", &[]);

@@ -1,4 +1,5 @@
 mod audit;
+mod audit_at_standby;
 mod browsers;
 mod explain;
 mod internal;
