@@ -43,6 +43,7 @@ fn a_write_lets_others_catch_up_four_times_and_a_read_twice() {
         server.block_on(counted).unwrap();
         turns
     };
+    // Not counted: first writes make their folder, and may lose that race to each other.
     turns(Operation::Update, 1);
     for (operation, wanted) in [(Operation::Update, 4), (Operation::Read, 2)] {
         assert_eq!(turns(operation, 2) - turns(operation, 40_000), wanted, "{operation:?}");
