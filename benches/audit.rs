@@ -102,7 +102,7 @@ async fn node() -> (Arc<Pipeline>, String) {
             joins_by_token: false,
         },
         rng,
-        telemetry: Arc::new(strongroom::telemetry::Telemetry::new(Default::default()).unwrap()),
+        telemetry: Arc::new(strongroom::telemetry::Telemetry::new(Default::default())),
         ttl: TtlLimits::default(),
         value_bytes_max: 1 << 20,
     })

@@ -47,7 +47,7 @@ pub struct DevServer {
 pub async fn start_dev(dev: Dev) -> Result<DevServer, Box<dyn std::error::Error + Send + Sync>> {
     let rng: Arc<dyn Rng> = Arc::new(SystemRng);
     let scheme = if dev.tls.is_some() { "https" } else { "http" };
-    let telemetry = Telemetry::new(telemetry::Settings::default())?;
+    let telemetry = Telemetry::new(telemetry::Settings::default());
     telemetry.install();
     let mut listener = ListenerSettings::new(Address::Tcp(dev.listen));
     listener.tls = dev.tls;

@@ -62,8 +62,7 @@ impl Control {
         let cluster = self.cluster()?.map(|cluster| cluster.name);
         match format {
             MetricsFormat::Json => {
-                let json = self.telemetry.json(cluster.as_deref(), self.now());
-                Reply::bare(&json.map_err(Error::internal)?)
+                Reply::bare(&self.telemetry.json(cluster.as_deref(), self.now()))
             }
             MetricsFormat::Prometheus if !self.telemetry.has_prometheus() => {
                 Err(Error::bad_request(
@@ -71,8 +70,7 @@ impl Control {
                 ))
             }
             MetricsFormat::Prometheus => {
-                let text = self.telemetry.prometheus(cluster.as_deref());
-                let bytes = Bytes::from(text.map_err(Error::internal)?);
+                let bytes = Bytes::from(self.telemetry.prometheus(cluster.as_deref()));
                 let content_type = "text/plain; version=0.0.4; charset=utf-8".to_owned();
                 let body = Body::Raw(RawBody { content_type, bytes });
                 Ok(Reply { body, ..Reply::default() })

@@ -39,7 +39,7 @@ type StartError = Box<dyn std::error::Error + Send + Sync>;
 /// Where an address cannot be had, or a file not be read: with what to mend.
 pub async fn start(config: &Config) -> Result<Running, StartError> {
     // First: who counts something asks for the process's counters once.
-    let telemetry = telemetry(config)?;
+    let telemetry = telemetry(config);
     let rng: Arc<dyn Rng> = Arc::new(SystemRng);
     let clock: Arc<dyn Clock> = Arc::new(SystemClock);
     let barrier = Arc::new(Barrier::new(rng.clone()));
@@ -154,7 +154,7 @@ async fn consensus(
 }
 
 /// The process counts for the first node that is started in it.
-fn telemetry(config: &Config) -> Result<Arc<Telemetry>, StartError> {
+fn telemetry(config: &Config) -> Arc<Telemetry> {
     let configured = &config.settings.telemetry;
     let telemetry = Telemetry::new(telemetry::Settings {
         prefix: configured.metrics_prefix.clone(),
@@ -167,9 +167,9 @@ fn telemetry(config: &Config) -> Result<Arc<Telemetry>, StartError> {
             lease_intervals: configured.num_lease_metrics_buckets,
             lease_namespaces: configured.add_lease_metrics_namespace_labels,
         },
-    })?;
+    });
     telemetry.install();
-    Ok(Arc::new(telemetry))
+    Arc::new(telemetry)
 }
 
 fn target(join: &RetryJoin, raft: &RaftStorage) -> JoinTarget {

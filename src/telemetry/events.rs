@@ -1,6 +1,6 @@
-//! Where what happens is counted: by the exporter, but for summaries.
+//! Where what happens is counted: by the exporter, but for summaries and [histograms](super::buckets).
 //!
-//! Its own are exact to a ten-thousandth, which cannot be set. For that each takes up to 768 KiB, and gives
+//! Its own summaries are exact to a ten-thousandth, which cannot be set. For that each takes up to 768 KiB, and gives
 //! up what is less than a 700th of the greatest value: one stall, and the median is wrong.
 
 use std::collections::BTreeMap;
@@ -14,22 +14,26 @@ use metrics::{
 use metrics_exporter_prometheus::formatting::{
     sanitize_metric_name, write_help_line, write_metric_line, write_type_line,
 };
-use metrics_exporter_prometheus::{LabelSet, PrometheusRecorder};
+use metrics_exporter_prometheus::{LabelSet, PrometheusBuilder, PrometheusRecorder};
 use sketches_ddsketch::{Config, DDSketch};
 use tokio::time::Instant;
 
+use super::buckets::Buckets;
+
 pub(super) struct Events {
     exporter: PrometheusRecorder,
-    /// By their names as Prometheus has them.
-    summaries: Mutex<BTreeMap<String, Family>>,
+    summaries: Families<Series>,
+    histograms: Families<Buckets>,
     period_begun: Mutex<Instant>,
 }
 
-#[derive(Default)]
-struct Family {
+/// By their names as Prometheus has them.
+struct Families<S>(Mutex<BTreeMap<String, Family<S>>>);
+
+struct Family<S> {
     about: Option<SharedString>,
     /// By their labels as they are written.
-    series: BTreeMap<Vec<String>, Arc<Series>>,
+    series: BTreeMap<Vec<String>, Arc<S>>,
 }
 
 struct Series {
@@ -54,19 +58,25 @@ struct Values {
 }
 
 impl Events {
-    pub(super) fn new(exporter: PrometheusRecorder) -> Self {
-        Self { exporter, summaries: Mutex::default(), period_begun: Mutex::new(Instant::now()) }
+    /// Forgets nothing: who counts keeps the counter at hand, and one that was forgotten here would count
+    /// for nobody.
+    pub(super) fn new() -> Self {
+        Self {
+            exporter: PrometheusBuilder::new().build_recorder(),
+            summaries: Families(Mutex::default()),
+            histograms: Families(Mutex::default()),
+            period_begun: Mutex::new(Instant::now()),
+        }
     }
 
-    /// Sorts what histograms were told, and lets quantiles forget what is old.
+    /// Lets quantiles forget what is old.
     pub(super) fn upkeep(&self, now: Instant) {
-        self.exporter.handle().run_upkeep();
         let mut begun = lock(&self.period_begun);
         if now < *begun + PERIOD {
             return;
         }
         *begun = now;
-        for series in lock(&self.summaries).values().flat_map(|family| family.series.values()) {
+        for series in lock(&self.summaries.0).values().flat_map(|family| family.series.values()) {
             let periods = &mut series.all_values().periods;
             periods.rotate_right(1);
             periods[0] = sketch();
@@ -76,19 +86,49 @@ impl Events {
     /// In Prometheus' text format.
     pub(super) fn render(&self) -> String {
         let mut text = self.exporter.handle().render();
-        let summaries = lock(&self.summaries);
-        for (name, family) in summaries.iter().filter(|(_, family)| !family.series.is_empty()) {
-            if let Some(about) = &family.about {
-                write_help_line(&mut text, name, None, None, about);
-            }
-            write_type_line(&mut text, name, None, None, "summary");
-            family.series.values().for_each(|series| series.render(name, &mut text));
-        }
+        self.histograms.render("histogram", Buckets::render, &mut text);
+        self.summaries.render("summary", Series::render, &mut text);
         text
     }
 }
 
+impl<S: HistogramFn + Send + Sync + 'static> Families<S> {
+    fn describe(&self, name: &KeyName, about: SharedString) {
+        let name = sanitize_metric_name(name.as_str());
+        lock(&self.0).entry(name).or_default().about = Some(about);
+    }
+
+    fn register(&self, key: &Key, new: fn(LabelSet) -> S) -> Histogram {
+        let labels = LabelSet::from_key_and_global(key, &Default::default());
+        let mut families = lock(&self.0);
+        let family = families.entry(sanitize_metric_name(key.name())).or_default();
+        let series = family.series.entry(labels.to_strings().collect());
+        Histogram::from_arc(Arc::clone(series.or_insert_with(|| Arc::new(new(labels)))))
+    }
+
+    fn render(&self, kind: &str, render: fn(&S, &str, &mut String), text: &mut String) {
+        for (name, family) in lock(&self.0).iter().filter(|(_, family)| !family.series.is_empty()) {
+            if let Some(about) = &family.about {
+                write_help_line(text, name, None, None, about);
+            }
+            write_type_line(text, name, None, None, kind);
+            family.series.values().for_each(|series| render(series, name, text));
+        }
+    }
+}
+
+impl<S> Default for Family<S> {
+    fn default() -> Self {
+        Self { about: None, series: BTreeMap::new() }
+    }
+}
+
 impl Series {
+    fn new(labels: LabelSet) -> Self {
+        let values = Values { periods: std::array::from_fn(|_| sketch()), sum: 0.0, count: 0 };
+        Self { labels, values: Mutex::new(values), lanes: Default::default() }
+    }
+
     fn all_values(&self) -> MutexGuard<'_, Values> {
         self.lanes.iter().for_each(|lane| self.sort_in(&mut lock(&lane.0)));
         lock(&self.values)
@@ -151,12 +191,12 @@ impl Recorder for Events {
         self.exporter.describe_gauge(name, unit, about);
     }
 
-    fn describe_histogram(&self, name: KeyName, unit: Option<Unit>, about: SharedString) {
+    fn describe_histogram(&self, name: KeyName, _: Option<Unit>, about: SharedString) {
         if name.as_str().ends_with(HISTOGRAM_SUFFIX) {
-            return self.exporter.describe_histogram(name, unit, about);
+            self.histograms.describe(&name, about);
+        } else {
+            self.summaries.describe(&name, about);
         }
-        let name = sanitize_metric_name(name.as_str());
-        lock(&self.summaries).entry(name).or_default().about = Some(about);
     }
 
     fn register_counter(&self, key: &Key, metadata: &Metadata<'_>) -> Counter {
@@ -167,18 +207,12 @@ impl Recorder for Events {
         self.exporter.register_gauge(key, metadata)
     }
 
-    fn register_histogram(&self, key: &Key, metadata: &Metadata<'_>) -> Histogram {
+    fn register_histogram(&self, key: &Key, _: &Metadata<'_>) -> Histogram {
         if key.name().ends_with(HISTOGRAM_SUFFIX) {
-            return self.exporter.register_histogram(key, metadata);
+            self.histograms.register(key, Buckets::new)
+        } else {
+            self.summaries.register(key, Series::new)
         }
-        let labels = LabelSet::from_key_and_global(key, &Default::default());
-        let mut summaries = lock(&self.summaries);
-        let family = summaries.entry(sanitize_metric_name(key.name())).or_default();
-        let series = family.series.entry(labels.to_strings().collect()).or_insert_with(|| {
-            let values = Values { periods: std::array::from_fn(|_| sketch()), sum: 0.0, count: 0 };
-            Arc::new(Series { labels, values: Mutex::new(values), lanes: Default::default() })
-        });
-        Histogram::from_arc(Arc::clone(series))
     }
 }
 
@@ -192,7 +226,7 @@ fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
 }
 
 /// What is named otherwise is a summary.
-pub(super) const HISTOGRAM_SUFFIX: &str = "_seconds";
+const HISTOGRAM_SUFFIX: &str = "_seconds";
 
 /// Those of Vault, and the least and the greatest, for the JSON form.
 const QUANTILES: [f64; 5] = [0.0, 0.5, 0.9, 0.99, 1.0];

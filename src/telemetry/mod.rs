@@ -3,6 +3,7 @@
 //! What happens is counted where it happens, through the `metrics` crate. What simply is (sealed
 //! or not, how far behind) is looked up when someone asks, so that it is never stale.
 
+mod buckets;
 mod events;
 mod names;
 mod process;
@@ -15,11 +16,11 @@ use std::borrow::Cow;
 use std::sync::{Arc, Mutex, OnceLock, PoisonError};
 use std::time::Duration;
 
-use metrics_exporter_prometheus::{Matcher, PrometheusBuilder, PrometheusRecorder};
+use metrics_exporter_prometheus::PrometheusBuilder;
 use serde_json::Value;
 
 use crate::clock::Timestamp;
-use events::{Events, HISTOGRAM_SUFFIX};
+use events::Events;
 
 /// A summary that is told often. Its handle is kept, because looking one up costs more than using it:
 /// of the recorder that the process had when it was first told something.
@@ -159,10 +160,8 @@ pub struct Telemetry {
 pub type Source = Box<dyn Fn() + Send + Sync>;
 
 impl Telemetry {
-    /// # Errors
-    /// Where the tables of this program do not fit together.
-    pub fn new(settings: Settings) -> Result<Self, BuildError> {
-        let events = Events::new(recorder()?);
+    pub fn new(settings: Settings) -> Self {
+        let events = Events::new();
         metrics::with_local_recorder(&events, || {
             describe(false);
             for name in SHOWN_AT_ZERO {
@@ -170,7 +169,7 @@ impl Telemetry {
             }
         });
         let sources: Vec<Source> = vec![Box::new(process::gauges)];
-        Ok(Self { settings, events: Arc::new(events), sources: Mutex::new(sources) })
+        Self { settings, events: Arc::new(events), sources: Mutex::new(sources) }
     }
 
     /// From now on this process counts here. Where several nodes share a process, as in tests,
@@ -199,29 +198,23 @@ impl Telemetry {
     }
 
     /// In Prometheus' text format, version 0.0.4.
-    ///
-    /// # Errors
-    /// Where the tables of this program do not fit together.
-    pub fn prometheus(&self, cluster: Option<&str>) -> Result<String, BuildError> {
+    pub fn prometheus(&self, cluster: Option<&str>) -> String {
         let labels = self.labels(cluster);
-        let rendered = self.rendered()?;
-        Ok(text::with(&rendered, &self.settings.prefix, &labels))
+        let rendered = self.rendered();
+        text::with(&rendered, &self.settings.prefix, &labels)
     }
 
     /// As Vault answers where no format is asked for; the interval is the time since the process
     /// began.
-    ///
-    /// # Errors
-    /// As [`Self::prometheus`].
-    pub fn json(&self, cluster: Option<&str>, now: Timestamp) -> Result<Value, BuildError> {
+    pub fn json(&self, cluster: Option<&str>, now: Timestamp) -> Value {
         let labels = self.labels(cluster);
-        let rendered = self.rendered()?;
+        let rendered = self.rendered();
         let uptime = process::uptime().unwrap_or_default().as_secs_f64().max(1.0);
-        Ok(text::json(&rendered, &self.settings.prefix, &labels, now, uptime))
+        text::json(&rendered, &self.settings.prefix, &labels, now, uptime)
     }
 
-    fn rendered(&self) -> Result<String, BuildError> {
-        let moment = recorder()?;
+    fn rendered(&self) -> String {
+        let moment = PrometheusBuilder::new().build_recorder();
         metrics::with_local_recorder(&moment, || {
             describe(true);
             let sources = self.sources.lock().unwrap_or_else(PoisonError::into_inner);
@@ -229,7 +222,7 @@ impl Telemetry {
         });
         let mut rendered = self.events.render();
         rendered.push_str(&moment.handle().render());
-        Ok(rendered)
+        rendered
     }
 
     fn labels(&self, cluster: Option<&str>) -> Vec<(&'static str, String)> {
@@ -237,18 +230,6 @@ impl Telemetry {
         let host = self.settings.host.clone().map(|host| ("host", host));
         cluster.into_iter().chain(host).collect()
     }
-}
-
-#[derive(Debug, thiserror::Error)]
-#[error("metrics cannot be kept: {0}")]
-pub struct BuildError(#[from] metrics_exporter_prometheus::BuildError);
-
-/// Forgets nothing: who counts keeps the counter at hand, and one that was forgotten here would count
-/// for nobody.
-fn recorder() -> Result<PrometheusRecorder, BuildError> {
-    let builder = PrometheusBuilder::new()
-        .set_buckets_for_metric(Matcher::Suffix(HISTOGRAM_SUFFIX.into()), &SECONDS)?;
-    Ok(builder.build_recorder())
 }
 
 /// Of the tables those that are looked up, or those that are counted.
@@ -278,12 +259,6 @@ const TTL_LABELS: [(u64, &str); 9] = [
     (2 * 24 * 60 * 60, "2d"),
     (7 * 24 * 60 * 60, "7d"),
     (30 * 24 * 60 * 60, "30d"),
-];
-
-/// Of histograms: from half a millisecond to the longest that a request may take.
-const SECONDS: [f64; 16] = [
-    0.0005, 0.001, 0.002, 0.004, 0.008, 0.016, 0.032, 0.064, 0.128, 0.256, 0.512, 1.0, 2.5, 10.0,
-    30.0, 90.0,
 ];
 
 #[cfg(test)]

@@ -12,12 +12,11 @@ fn names_are_declared_once_and_in_order() {
 #[test]
 fn samples_get_the_prefix_and_the_common_labels() {
     let telemetry = Telemetry::new(Settings { host: Some("a\"b".into()), ..Settings::default() });
-    let telemetry = telemetry.unwrap();
     telemetry.add(Box::new(|| {
         metrics::gauge!("core.unsealed").set(1.0);
         metrics::gauge!("raft.peers", "of" => "x y").set(3.0);
     }));
-    let text = telemetry.prometheus(Some("main")).unwrap();
+    let text = telemetry.prometheus(Some("main"));
     for line in [
         "# TYPE vault_core_unsealed gauge",
         "# HELP vault_core_unsealed 1 where this node has its keys.",
@@ -32,9 +31,9 @@ fn samples_get_the_prefix_and_the_common_labels() {
 /// Otherwise an alert on their growth would miss the first failure.
 #[test]
 fn what_alerts_watch_the_growth_of_is_shown_before_there_is_any() {
-    let telemetry = Telemetry::new(Settings::default()).unwrap();
+    let telemetry = Telemetry::new(Settings::default());
     for count in [0, 1] {
-        let text = telemetry.prometheus(None).unwrap();
+        let text = telemetry.prometheus(None);
         for name in SHOWN_AT_ZERO {
             assert!(METRICS.iter().any(|known| known.name == name), "{name}");
             let line = format!("vault_{} {count}", name.replace('.', "_"));
@@ -49,12 +48,12 @@ fn what_alerts_watch_the_growth_of_is_shown_before_there_is_any() {
 #[test]
 fn what_has_rested_for_long_is_shown_when_it_goes_on() {
     let retention = Duration::from_nanos(1);
-    let telemetry = Telemetry::new(Settings { retention, ..Settings::default() }).unwrap();
+    let telemetry = Telemetry::new(Settings { retention, ..Settings::default() });
     let apply = metrics::with_local_recorder(&telemetry.events, || metrics::counter!("raft.apply"));
     for count in 1..=3 {
         apply.increment(1);
         for _ in 0..3 {
-            let text = telemetry.prometheus(None).unwrap();
+            let text = telemetry.prometheus(None);
             let line = format!("vault_raft_apply {count}");
             assert!(text.lines().any(|found| found == line), "{line} is not in\n{text}");
         }
@@ -63,7 +62,7 @@ fn what_has_rested_for_long_is_shown_when_it_goes_on() {
 
 #[test]
 fn what_is_looked_up_is_gone_with_what_it_was_of() {
-    let telemetry = Telemetry::new(Settings::default()).unwrap();
+    let telemetry = Telemetry::new(Settings::default());
     let peers = Arc::new(Mutex::new(vec!["a", "b"]));
     let seen = peers.clone();
     telemetry.add(Box::new(move || {
@@ -71,14 +70,14 @@ fn what_is_looked_up_is_gone_with_what_it_was_of() {
             metrics::gauge!("raft_storage.follower.last_heartbeat_ms", "peer_id" => *peer).set(1.0);
         }
     }));
-    assert!(telemetry.prometheus(None).unwrap().contains("peer_id=\"b\""));
+    assert!(telemetry.prometheus(None).contains("peer_id=\"b\""));
     peers.lock().unwrap().pop();
-    assert!(!telemetry.prometheus(None).unwrap().contains("peer_id=\"b\""));
+    assert!(!telemetry.prometheus(None).contains("peer_id=\"b\""));
 }
 
 #[test]
 fn the_json_form_tells_gauges_counters_and_samples_apart() {
-    let telemetry = Telemetry::new(Settings::default()).unwrap();
+    let telemetry = Telemetry::new(Settings::default());
     metrics::with_local_recorder(&telemetry.events, || {
         metrics::counter!("http.requests", "status" => "200").increment(2);
         metrics::histogram!("core.handle_request").record(3.0);
@@ -86,7 +85,7 @@ fn the_json_form_tells_gauges_counters_and_samples_apart() {
         metrics::histogram!("route.read.secret-").record(1.0);
     });
     telemetry.add(Box::new(|| metrics::gauge!("core.active").set(1.0)));
-    let json = telemetry.json(None, Timestamp(0)).unwrap();
+    let json = telemetry.json(None, Timestamp(0));
     let find = |list: &str, name: &str| {
         let list = json[list].as_array().unwrap();
         list.iter()

@@ -195,7 +195,7 @@ pub(in crate::server) fn node(consensus: Arc<dyn Consensus>) -> Node {
         },
         process: crate::server::NodeProcess::default(),
         rng: rng.clone(),
-        telemetry: Arc::new(Telemetry::new(telemetry::Settings::default()).unwrap()),
+        telemetry: Arc::new(Telemetry::new(telemetry::Settings::default())),
         ttl: TtlLimits::default(),
         lockout: crate::auth::lockout::LockoutSettings::default(),
         value_bytes_max: 1 << 20,

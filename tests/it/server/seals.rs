@@ -98,7 +98,7 @@ fn node_of(seals: Seals, barrier: Arc<Barrier>, consensus: Arc<dyn Consensus>) -
     };
     let node = Node::new(Parts {
         audit: strongroom::audit::Rules::default(),
-        telemetry: Arc::new(strongroom::telemetry::Telemetry::new(Default::default()).unwrap()),
+        telemetry: Arc::new(strongroom::telemetry::Telemetry::new(Default::default())),
         consensus,
         barrier,
         clock: Arc::new(SystemClock),
