@@ -356,6 +356,7 @@ const MAY_BE_UNSAFE: &[&str] = &[
     "src/allocator/stack.rs",
     "src/allocator/tests.rs",
     "src/cluster/presence.rs",
+    "src/crypto/hash/tests.rs",
     "src/crypto/memory.rs",
     "src/engines/transit/rsa.rs",
     "src/secret/tests.rs",

@@ -1,3 +1,7 @@
+use std::hint::black_box;
+use std::os::fd::AsRawFd as _;
+use std::os::unix::fs::FileExt as _;
+
 use super::*;
 
 #[test]
@@ -69,6 +73,54 @@ fn equality_is_of_all_bytes_and_of_the_length() {
         assert_eq!(equal(a, b), is_equal, "{a:?} {b:?}");
     }
 }
+
+#[test]
+fn an_hmac_leaves_neither_its_message_nor_its_state_on_the_stack() {
+    let (message, key) = (b"canary-of-a-value", HmacKey::new(b"key"));
+    for left in [
+        left_by(|| key.sign(&[message])),
+        left_by(|| hmac_sha256(b"key", &[message])),
+        // A key that is longer than a block is hashed first.
+        left_by(|| hmac_sha256(&message.repeat(9), &[&[0; 200]])),
+    ] {
+        assert!(!left.windows(message.len()).any(|bytes| bytes == message));
+        // Of the key there is no such image. Below the zeros are only the calls that write them.
+        let deepest = left.iter().position(|byte| *byte != UNUSED).unwrap();
+        let zeros = memchr::memmem::find(&left, &[0; STACK_BYTES]).unwrap();
+        assert!(zeros - deepest < 256, "{} bytes are not wiped", zeros - deepest);
+    }
+}
+
+/// The stack as `hash` has left it: [`UNUSED`] where it has not been.
+fn left_by(hash: impl Fn() -> [u8; 32]) -> Vec<u8> {
+    #[inline(never)]
+    fn mark() -> *const libc::c_void {
+        let marked = [UNUSED; LOOKED_AT_BYTES];
+        black_box(&marked).as_ptr().cast()
+    }
+    /// Below the frames of the looking.
+    #[inline(never)]
+    fn deep<T>(work: impl FnOnce() -> T) -> T {
+        let gap = [0_u8; 8 << 10];
+        black_box(&gap);
+        black_box(work())
+    }
+    let (file, mut left) = (tempfile::tempfile().unwrap(), vec![0; LOOKED_AT_BYTES]);
+    let lowest = deep(|| {
+        let lowest = mark();
+        black_box(hash());
+        lowest
+    });
+    #[expect(unsafe_code, reason = "shows memory that belongs to no value")]
+    // SAFETY: the system reads it, not the program, and fails where it cannot.
+    let written = unsafe { libc::pwrite(file.as_raw_fd(), lowest, left.len(), 0) };
+    assert_eq!(usize::try_from(written), Ok(left.len()));
+    file.read_exact_at(&mut left, 0).unwrap();
+    left
+}
+
+const UNUSED: u8 = 0xa5;
+const LOOKED_AT_BYTES: usize = 64 << 10;
 
 fn hex(bytes: &[u8]) -> String {
     bytes.iter().map(|byte| format!("{byte:02x}")).collect()
