@@ -6,6 +6,8 @@ use std::pin::pin;
 use std::sync::Arc;
 use std::time::Duration;
 
+use futures_util::StreamExt as _;
+use futures_util::stream::FuturesUnordered;
 use hyper::body::Incoming;
 use hyper::rt::{Read, Write};
 use hyper::service::service_fn;
@@ -65,9 +67,10 @@ pub(super) async fn run<T: AsyncRead + AsyncWrite + Send + Unpin + 'static>(
         }
     };
     let mut aborted = phase.clone();
+    let aborted = async { drop(aborted.wait_for(|phase| *phase == Phase::Abort).await) };
     tokio::select! {
         () = served => {}
-        _ = aborted.wait_for(|phase| *phase == Phase::Abort) => {}
+        () = when_woken(aborted) => {}
     }
 }
 
@@ -158,7 +161,7 @@ async fn serve<I: Read + Write + Send + Unpin + 'static>(
                 }
                 return;
             }
-            () = reached(look) => match deadline {
+            () = when_woken(reached(look)) => match deadline {
                 _ if stalled().is_some_and(|at| at <= Instant::now()) => return,
                 _ if look != until => {}
                 // What has come since moves it.
@@ -169,7 +172,7 @@ async fn serve<I: Read + Write + Send + Unpin + 'static>(
                 }
                 _ => return,
             },
-            changed = phase.changed() => {
+            changed = when_woken(phase.changed()) => {
                 if changed.is_err() || *phase.borrow_and_update() >= Phase::Drain {
                     connection.as_mut().graceful_shutdown();
                     // The listener's own deadline ends it from here on.
@@ -182,6 +185,15 @@ async fn serve<I: Read + Write + Send + Unpin + 'static>(
                 }
             }
         }
+    }
+}
+
+/// `rare`, polled only when it is itself woken. A connection's task wakes some five times for each request, and
+/// to poll the listener's phase takes a lock that other connections want too.
+async fn when_woken<T>(rare: impl Future<Output = T>) -> T {
+    match FuturesUnordered::from_iter([rare]).next().await {
+        Some(ended) => ended,
+        None => std::future::pending().await,
     }
 }
 
