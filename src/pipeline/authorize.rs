@@ -88,11 +88,11 @@ impl Pipeline {
             }
             verdict
         };
-        let with_sudo = check(policy::Access::Sudo);
-        caller.has_sudo = with_sudo.is_allowed();
-        let deciding = match access {
-            Access::Sudo => with_sudo,
-            _ if caller.has_sudo => with_sudo,
+        let needs_sudo = access == Access::Sudo;
+        let with_sudo = (needs_sudo || acl.may_grant_sudo()).then(|| check(policy::Access::Sudo));
+        caller.has_sudo = with_sudo.as_ref().is_some_and(policy::Verdict::is_allowed);
+        let deciding = match with_sudo {
+            Some(with_sudo) if needs_sudo || caller.has_sudo => with_sudo,
             _ => check(policy::Access::Ordinary),
         };
         let allowed = match access {

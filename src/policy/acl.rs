@@ -29,6 +29,8 @@ use crate::request::{Identity, Operation, Params};
 pub struct Acl {
     root: bool,
     rules: Index<Rule>,
+    /// One of `rules` has named the capability `sudo`.
+    names_sudo: bool,
     /// Further rules, which entities share. None has the pattern of one in `rules`, in whatever case.
     common: Option<Arc<Self>>,
     /// Of [`Self::common`]: the policies that have rules with templates, with those alone.
@@ -239,6 +241,7 @@ impl Acl {
     }
 
     fn insert(&mut self, pattern: Pattern, rule: Rule) {
+        self.names_sudo |= rule.permissions.capabilities.contains(Capability::Sudo);
         match self.rules.get_mut(&pattern) {
             Some(known) => known.merge(rule),
             None => self.rules.insert(pattern, rule),
@@ -252,6 +255,11 @@ impl Acl {
 
     pub fn is_root(&self) -> bool {
         self.root
+    }
+
+    /// False where no rule grants `sudo` on any path, as for most tokens: nobody need ask about one.
+    pub fn may_grant_sudo(&self) -> bool {
+        self.root || self.names_sudo || self.common.as_deref().is_some_and(Self::may_grant_sudo)
     }
 
     /// `path` begins with the namespace, if any; that of a list ends in a slash. `params` are

@@ -2,6 +2,7 @@ mod choice;
 mod layers;
 mod model;
 
+use std::sync::Arc;
 use std::time::Duration;
 
 use serde_json::{Value, json};
@@ -76,6 +77,23 @@ fn sudo_is_needed_on_top_where_the_path_says_so() {
     ] {
         let verdict = acl.check(Operation::Read, "a", &Params::new(), None, access);
         assert_eq!(verdict.refusal, expected, "{access:?}");
+    }
+}
+
+#[test]
+fn sudo_in_any_rule_of_either_layer_may_be_granted() {
+    let rule = |path: &str, name: &str| format!(r#"path "{path}" {{ capabilities = ["{name}"] }}"#);
+    assert!(Acl::root().may_grant_sudo());
+    assert!(!acl(&[&rule("a", "read")]).may_grant_sudo());
+    assert!(acl(&[&rule("a", "read"), &rule("a", "sudo"), &rule("b", "read")]).may_grant_sudo());
+    let bob = Identity { name: "bob".to_owned(), ..Identity::default() };
+    for (shared, own, may) in
+        [("sudo", "read", true), ("read", "sudo", true), ("read", "read", false)]
+    {
+        let text = [rule("a", shared), rule("b/{{identity.entity.name}}", own)].join("\n");
+        let common = Arc::new(Acl::common(&[policy("p", &text)], Timestamp::ZERO));
+        let layered = common.of_entity(&bob, Timestamp::ZERO).unwrap();
+        assert_eq!(layered.may_grant_sudo(), may, "{text}");
     }
 }
 
