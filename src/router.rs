@@ -1,5 +1,6 @@
 //! Which mount answers a path: the longest prefix wins, and mounts do not nest.
 
+use std::borrow::Cow;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex, PoisonError};
 
@@ -8,7 +9,7 @@ use crate::mount::{MountEntry, Table};
 use crate::namespace::{Namespace, ROOT_HOME, ROOT_PLACE};
 use crate::request::{Caller, Error};
 use crate::text::as_name;
-use crate::txn::{Listing, Txn, place_of};
+use crate::txn::{Listing, Scope, Txn, place_of};
 
 /// Opens a mount of a kind; `None` where there is no such kind.
 pub type Open = dyn Fn(&MountEntry) -> Option<Arc<dyn Mount>> + Send + Sync;
@@ -18,13 +19,13 @@ pub struct Router {
     /// `sys/`, which must answer before anything can be read.
     system: (Arc<MountEntry>, Arc<dyn Mount>),
     /// The mounts' names as of a revision of each table's directory.
-    paths: Mutex<Paths>,
+    paths: Mutex<Paths<'static>>,
     /// What is open, by where it is mounted.
-    opened: Mutex<BTreeMap<Place, Opened>>,
+    opened: Mutex<BTreeMap<Place<'static>, Opened>>,
 }
 
-/// A namespace's home, a table, and a mount's name in it.
-type Place = (String, Table, String);
+/// A namespace's home, a table, and a mount's name in it. Borrowed for a look-up.
+type Place<'p> = (Cow<'p, str>, Table, Cow<'p, str>);
 
 /// A mount, and what chose it: another uuid or version needs another.
 struct Opened {
@@ -34,7 +35,7 @@ struct Opened {
 }
 
 /// By a namespace's home.
-type Paths = BTreeMap<(String, Table), Arc<Listing>>;
+type Paths<'p> = BTreeMap<(Cow<'p, str>, Table), Arc<Listing>>;
 
 /// A mount, and the path within it.
 #[derive(Clone)]
@@ -129,29 +130,32 @@ impl Router {
         table: Table,
         path: &str,
     ) -> Result<Option<Arc<MountEntry>>, Error> {
-        let paths = self.paths(txn, home, table)?;
+        let place = place_of(home);
+        let mut scope = txn.scope(&place);
+        let paths = self.paths(&mut scope, home, table)?;
         let name = as_name(path);
         // Longest first, at a cost that does not grow with the number of mounts.
         match Table::at_or_above(&name).find(|name| paths.contains(name)) {
-            Some(name) => {
-                txn.scope(&place_of(home)).get_shared(&[table.directory(), name].concat())
-            }
+            Some(name) => scope.get_shared(&[table.directory(), name].concat()),
             None => Ok(None),
         }
     }
 
-    fn paths(&self, txn: &mut Txn, home: &str, table: Table) -> Result<Arc<Listing>, Error> {
-        let place = place_of(home);
-        let mut scope = txn.scope(&place);
+    /// `scope` is all of the namespace.
+    fn paths(
+        &self,
+        scope: &mut Scope<'_>,
+        home: &str,
+        table: Table,
+    ) -> Result<Arc<Listing>, Error> {
         let revision = scope.directory_revision(table.directory())?;
-        let key = (home.to_owned(), table);
-        let cached = self.lock_paths().get(&key).cloned();
+        let cached = Paths::get(&self.lock_paths(), &(home.into(), table)).cloned();
         if let Some(paths) = cached.filter(|paths| paths.revision() == revision) {
             return Ok(paths);
         }
         let paths = scope.peek_listing(table.directory())?;
         self.close_others(home, table, &paths);
-        let mut all = self.lock_paths();
+        let (key, mut all) = ((home.to_owned().into(), table), self.lock_paths());
         if all.len() >= TABLES_MAX && !all.contains_key(&key) {
             self.make_room(&mut all);
         }
@@ -167,14 +171,14 @@ impl Router {
             if of != home || *other != table {
                 return true;
             }
-            while mounted.next_if(|mounted| *mounted < name.as_str()).is_some() {}
-            mounted.peek() == Some(&name.as_str())
+            while mounted.next_if(|mounted| *mounted < &**name).is_some() {}
+            mounted.peek() == Some(&&**name)
         });
     }
 
     /// Forgets a namespace's tables and mounts: they are read and opened again when asked for. The
     /// root namespace's are kept.
-    fn make_room(&self, all: &mut Paths) {
+    fn make_room(&self, all: &mut Paths<'_>) {
         let victim = all.keys().map(|(home, _)| home).find(|home| *home != ROOT_HOME).cloned();
         let Some(victim) = victim else { return };
         all.retain(|(home, _), _| *home != victim);
@@ -186,30 +190,32 @@ impl Router {
     /// # Errors
     /// Where no engine of this program has its type.
     pub fn mount(&self, home: &str, entry: &MountEntry) -> Result<Arc<dyn Mount>, Error> {
-        let version = entry.options.get("version").cloned().unwrap_or_default();
-        let key = (home.to_owned(), entry.table, as_name(entry.path.trim_end_matches('/')));
+        let version = entry.options.get("version").map_or("", String::as_str);
+        let name = as_name(entry.path.trim_end_matches('/'));
+        let key: Place<'_> = (home.into(), entry.table, Cow::Borrowed(&name));
         let fits = |opened: &&Opened| opened.uuid == entry.uuid && opened.version == version;
-        if let Some(opened) = self.lock_opened().get(&key).filter(fits) {
+        if let Some(opened) = BTreeMap::get(&self.lock_opened(), &key).filter(fits) {
             return Ok(opened.mount.clone());
         }
         let mount = (self.open)(entry).ok_or_else(|| {
             Error::internal(format!("no engine for the type {:?} of a mount", entry.kind))
         })?;
+        let key = (home.to_owned().into(), entry.table, name.into_owned().into());
         let mut opened = self.lock_opened();
         // Two may have opened it at once: one of them is kept.
         if let Some(opened) = opened.get(&key).filter(fits) {
             return Ok(opened.mount.clone());
         }
         let uuid = entry.uuid.clone();
-        opened.insert(key, Opened { uuid, version: version.clone(), mount: mount.clone() });
+        opened.insert(key, Opened { uuid, version: version.to_owned(), mount: mount.clone() });
         Ok(mount)
     }
 
-    fn lock_opened(&self) -> std::sync::MutexGuard<'_, BTreeMap<Place, Opened>> {
+    fn lock_opened(&self) -> std::sync::MutexGuard<'_, BTreeMap<Place<'static>, Opened>> {
         self.opened.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    fn lock_paths(&self) -> std::sync::MutexGuard<'_, Paths> {
+    fn lock_paths(&self) -> std::sync::MutexGuard<'_, Paths<'static>> {
         self.paths.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }

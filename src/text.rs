@@ -1,5 +1,7 @@
 //! Bytes and text as text that is safe elsewhere: in hexadecimal, in URLs, in names of records.
 
+use std::borrow::Cow;
+
 use zeroize::Zeroizing;
 
 /// Two digits for each byte, in lower case. Of the full size at once, so that no copies of a
@@ -36,7 +38,10 @@ pub fn of_hex(text: &str) -> Option<Zeroizing<Vec<u8>>> {
 }
 
 /// A path, or whatever may hold slashes, as one name in a directory.
-pub fn as_name(path: &str) -> String {
+pub fn as_name(path: &str) -> Cow<'_, str> {
+    if !path.bytes().any(|byte| matches!(byte, b'%' | b'/')) {
+        return path.into();
+    }
     // With room for a few slashes.
     let mut name = String::with_capacity(path.len() + 8);
     for character in path.chars() {
@@ -46,7 +51,7 @@ pub fn as_name(path: &str) -> String {
             other => name.push(other),
         }
     }
-    name
+    name.into()
 }
 
 /// What [`as_name`] made a name of.

@@ -187,7 +187,7 @@ pub fn normalise(path: &str) -> Result<String, Error> {
 
 /// A path as one name.
 pub fn name_of(path: &str) -> String {
-    as_name(path.trim_end_matches('/'))
+    as_name(path.trim_end_matches('/')).into()
 }
 
 fn key(path: &str) -> String {

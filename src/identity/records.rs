@@ -194,7 +194,7 @@ fn is_id(text: &str) -> bool {
 
 /// As one name, without regard to case.
 fn escaped(name: &str) -> String {
-    let name = crate::text::as_name(&name.to_lowercase());
+    let name = crate::text::as_name(&name.to_lowercase()).into_owned();
     // A name of dots alone would be another directory's.
     if name.starts_with('.') { name.replacen('.', "%2E", 1) } else { name }
 }

@@ -1,5 +1,6 @@
 //! What the pipeline counts and times. Handles are kept: looking one up costs more than using it.
 
+use std::borrow::Cow;
 use std::collections::BTreeMap;
 use std::sync::{Mutex, OnceLock, PoisonError};
 use std::time::Duration;
@@ -7,7 +8,7 @@ use std::time::Duration;
 use metrics::{Counter, Histogram, counter, histogram};
 
 use super::{Ended, Known};
-use crate::mount::MountEntry;
+use crate::mount::{MountEntry, Table};
 use crate::request::{Auth, Error, Operation, Reply, TokenType};
 use crate::telemetry::trace::Span;
 use crate::telemetry::{milliseconds, namespace_label, ttl_label};
@@ -16,11 +17,13 @@ use crate::telemetry::{milliseconds, namespace_label, ttl_label};
 #[derive(Default)]
 pub(super) struct Measured {
     common: OnceLock<Common>,
-    /// By operation and mount.
-    routes: Mutex<BTreeMap<(Operation, String), Histogram>>,
+    routes: Mutex<BTreeMap<Route<'static>, Histogram>>,
     /// Mounts with labels of their own, by accessor: the first that were used.
     places: Mutex<BTreeMap<String, Place>>,
 }
+
+/// An operation, and a mount by its namespace, table and path. Borrowed for a look-up.
+type Route<'r> = (Operation, Cow<'r, str>, Table, Cow<'r, str>);
 
 /// Where a mount was when it was last used.
 struct Place {
@@ -156,15 +159,16 @@ impl Measured {
             return;
         };
         let namespace = known.namespace.as_ref().map_or("", |of| of.path.as_str());
-        let key = (known.operation, [namespace, &mount.api_path()].concat());
+        let key: Route<'_> = (known.operation, namespace.into(), mount.table, (&mount.path).into());
         let mut routes = self.routes.lock().unwrap_or_else(PoisonError::into_inner);
-        if let Some(route) = routes.get(&key) {
+        if let Some(route) = BTreeMap::get(&routes, &key) {
             route.record(milliseconds(time));
         } else if routes.len() < ROUTES_MAX {
-            let name = format!("route.{}.{}", known.operation.name(), key.1.replace('/', "-"));
-            let route = histogram!(name);
+            let place = [namespace, &mount.api_path()].concat().replace('/', "-");
+            let route = histogram!(format!("route.{}.{place}", known.operation.name()));
             route.record(milliseconds(time));
-            routes.insert(key, route);
+            let (namespace, path) = (namespace.to_owned().into(), mount.path.clone().into());
+            routes.insert((known.operation, namespace, mount.table, path), route);
         }
     }
 }

@@ -190,7 +190,7 @@ async fn list_below(call: &mut Call<'_, Node>, prefix: &str) -> Result<Reply, Er
         prefix => format!("{prefix}/"),
     };
     // As stored: an id is made text again for what is shown alone.
-    let (stored, slash) = (as_name(&prefix), as_name("/"));
+    let (stored, slash) = (as_name(&prefix).into_owned(), as_name("/").into_owned());
     let (mut keys, mut looked_at) = (BTreeSet::new(), 0);
     for mount in MountPlaces::new(&mut call.storage).under(&prefix)? {
         for state in State::ALL {

@@ -42,6 +42,6 @@ fn a_path_is_one_name_and_comes_back() {
         ("100%/ä", "100%25%2Fä"),
         ("plain", "plain"),
     ] {
-        assert_eq!((as_name(path).as_str(), of_name(name).as_str()), (name, path));
+        assert_eq!((&*as_name(path), of_name(name).as_str()), (name, path));
     }
 }

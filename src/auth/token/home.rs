@@ -4,6 +4,8 @@
 //! with `@` and that one's home (see [`Scope::home`]): a parent of a namespace above, a child of
 //! one below. A bare name is always of the namespace whose store is asked.
 
+use std::borrow::Cow;
+
 use super::store::TokenStore;
 use crate::namespace::{self, Own};
 use crate::request::Error;
@@ -55,8 +57,8 @@ pub(super) fn is_foreign(name: &str) -> bool {
 }
 
 /// A bare name of the namespace `home`, as the namespace `from` names it.
-pub fn seen_from(from: &str, home: &str, bare: &str) -> String {
-    if from == home { bare.to_owned() } else { format!("{bare}{SEPARATOR}{home}") }
+pub fn seen_from(from: &str, home: &str, bare: String) -> String {
+    if from == home { bare } else { format!("{bare}{SEPARATOR}{home}") }
 }
 
 /// The home of a token, by its name as the namespace `from` names it.
@@ -81,15 +83,15 @@ pub fn below(token: &str, named: &str) -> String {
 pub(super) fn of_token(
     scope: &mut Scope<'_>,
     token: &Secret<String>,
-) -> Result<Option<String>, Error> {
+) -> Result<Option<Cow<'static, str>>, Error> {
     let Some(id) = namespace::id_in_token(token.expose()) else {
-        return Ok(Some(ROOT.to_owned()));
+        return Ok(Some(ROOT.into()));
     };
     let known = scope.core_of(ROOT, |core| namespace::known(core, id))?;
     Ok(match known {
-        Some(known) => (!known.tainted).then(|| known.uuid.clone()),
+        Some(known) => (!known.tainted).then(|| known.uuid.clone().into()),
         // Whoever chose a token of the root namespace may have chosen such an end.
-        None => Some(ROOT.to_owned()),
+        None => Some(ROOT.into()),
     })
 }
 

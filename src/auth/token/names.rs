@@ -9,7 +9,7 @@ use crate::crypto::sha256;
 use crate::key::{COHORT_LENGTH, join_cohort, split_cohort};
 use crate::rng::Rng;
 use crate::secret::Secret;
-use crate::text::hex;
+use crate::text::push_hex;
 
 /// `cohort` may be empty; `suffix` tells the namespace.
 pub(super) fn draw_token(rng: &dyn Rng, cohort: &str, suffix: &str) -> Secret<String> {
@@ -31,7 +31,7 @@ pub fn storage_name(token: &Secret<String>) -> String {
     let cohort = own.and_then(|own| own.get(DRAWN_LENGTH..));
     let mut name = String::with_capacity(STORAGE_NAME_LENGTH);
     name.push('h');
-    name.push_str(&hex(&sha256(&[token.as_bytes()])));
+    push_hex(&mut name, &sha256(&[token.as_bytes()]));
     join_cohort(name, cohort)
 }
 

@@ -151,7 +151,7 @@ impl<'s, 't> TokenStore<'s, 't> {
         let Some(home) = home::of_token(self.scope, token)? else {
             return Ok(None);
         };
-        let name = home::seen_from(self.scope.home(), &home, &storage_name(token));
+        let name = home::seen_from(self.scope.home(), &home, storage_name(token));
         let entry = if batch::is_batch(token) {
             batch::open(self.scope, &home, token).map(Arc::new)
         } else {

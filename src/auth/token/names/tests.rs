@@ -1,5 +1,6 @@
 use super::*;
 use crate::rng::SystemRng;
+use crate::text::hex;
 
 #[test]
 fn token_and_accessor_are_stored_with_their_cohort() {
