@@ -231,15 +231,19 @@ fn headers_of(reply: &Reply) -> HeaderMap {
 }
 
 /// Those that are no valid headers are left out, with a line in the log.
-pub(super) fn add_headers<'a>(
-    headers: &mut HeaderMap,
-    more: impl Iterator<Item = (&'a String, &'a String)>,
-) {
+fn add_headers<'a>(headers: &mut HeaderMap, more: impl Iterator<Item = (&'a String, &'a String)>) {
     for (name, value) in more {
         match (HeaderName::from_bytes(name.as_bytes()), HeaderValue::from_str(value)) {
             (Ok(name), Ok(value)) => drop(headers.insert(name, value)),
             _ => tracing::warn!(name, "a reply's header is not valid"),
         }
+    }
+}
+
+/// Each in the place of what there is of its name.
+pub(super) fn set_headers(headers: &mut HeaderMap, more: Vec<(HeaderName, HeaderValue)>) {
+    for (name, value) in more {
+        headers.insert(name, value);
     }
 }
 

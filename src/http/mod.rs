@@ -37,13 +37,13 @@ pub use settings::{
 pub use status::status_of;
 pub use tls::{Tls, TlsError};
 
-use std::collections::BTreeMap;
 use std::fmt;
 use std::io;
 
 use bytes::Bytes;
 use futures_util::future::BoxFuture;
 use futures_util::stream::BoxStream;
+use hyper::header::{HeaderName, HeaderValue};
 use tokio::time::Instant;
 
 use crate::request::{Error, Reply, Request};
@@ -103,8 +103,8 @@ pub enum BodyRule {
 pub struct Answer {
     pub outcome: Result<Reply, Error>,
     /// Beside those of the reply, and also with an error, such as `x-vault-index` or
-    /// `retry-after`. Names in lower case.
-    pub headers: BTreeMap<String, String>,
+    /// `retry-after`.
+    pub headers: Vec<(HeaderName, HeaderValue)>,
     /// The whole answer is then a 307 to this URL: a standby that was asked not to forward.
     pub redirect: Option<String>,
     /// Stands in for the reply's body where the outcome is a reply.
@@ -113,7 +113,7 @@ pub struct Answer {
 
 impl From<Result<Reply, Error>> for Answer {
     fn from(outcome: Result<Reply, Error>) -> Self {
-        Self { outcome, headers: BTreeMap::new(), redirect: None, download: None }
+        Self { outcome, headers: Vec::new(), redirect: None, download: None }
     }
 }
 

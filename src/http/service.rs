@@ -283,7 +283,7 @@ impl Service {
             ended.unwrap_or_else(|error| (Err(Error::internal(error)).into(), None));
         if let Some(location) = &answer.redirect {
             let mut encoded = encode::redirect(location);
-            encode::add_headers(&mut encoded.headers, answer.headers.iter());
+            encode::set_headers(&mut encoded.headers, answer.headers);
             return (encoded, None);
         }
         if let Some(permit) = permit.filter(|_| answer.outcome.is_ok()) {
@@ -291,7 +291,7 @@ impl Service {
         }
         let download = answer.download.filter(|_| answer.outcome.is_ok());
         let mut encoded = encode::outcome(answer.outcome, &asked);
-        encode::add_headers(&mut encoded.headers, answer.headers.iter());
+        encode::set_headers(&mut encoded.headers, answer.headers);
         if let Some(download) = &download {
             if encoded.status == StatusCode::NO_CONTENT || encoded.status == StatusCode::NOT_FOUND {
                 encoded.status = StatusCode::OK;

@@ -31,6 +31,8 @@ pub(super) struct Known {
     /// It takes its steps together with others. Not after its first try: the longer one takes, the more may change meanwhile.
     pub(super) is_staged: bool,
     pub(super) audited: bool,
+    /// No try of it has begun anywhere, so that nothing can be remembered of it.
+    pub(super) is_new: bool,
     /// It had taken effect before.
     pub(super) is_repeated: bool,
     /// In which it began, or is to begin.
@@ -60,22 +62,33 @@ pub(super) struct Known {
     pub(super) waits: once::Waits,
 }
 
-/// Of a request that another node has sent on.
+/// How a request has come to the pipeline.
 #[derive(Clone, Copy)]
-pub(super) struct Sent {
-    /// To the leader of this one: it may have gone elsewhere since.
-    pub(super) term: u64,
-    /// See [`Confirmation::Offered`].
-    pub(super) witness: Option<u64>,
+pub(super) enum Came {
+    /// From this node, maybe not for the first time.
+    Here,
+    /// From this node, which has just given it its id.
+    New,
+    /// From another node.
+    Sent {
+        /// To the leader of this one: it may have gone elsewhere since.
+        term: u64,
+        /// See [`Confirmation::Offered`].
+        witness: Option<u64>,
+    },
 }
 
 impl Known {
     /// Before its first try.
-    pub(super) fn of(request: &Request, sent: Option<Sent>) -> Self {
-        let witness = sent.and_then(|sent| sent.witness);
+    pub(super) fn of(request: &Request, came: Came) -> Self {
+        let (term, witness) = match came {
+            Came::Here | Came::New => (None, None),
+            Came::Sent { term, witness } => (Some(term), witness),
+        };
         Self {
             operation: request.operation,
-            term: sent.map(|sent| sent.term),
+            is_new: matches!(came, Came::New),
+            term,
             confirmation: witness.map_or(Confirmation::Outstanding, Confirmation::Offered),
             ..Self::default()
         }

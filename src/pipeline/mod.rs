@@ -45,7 +45,7 @@ use crate::txn::Txn;
 use confirm::Confirmation;
 pub(crate) use errors::guarded;
 use errors::log_error;
-use known::{Known, Sent};
+use known::{Came, Known};
 use lockout::Lockouts;
 use locks::Locks;
 use measured::Measured;
@@ -150,7 +150,16 @@ impl Pipeline {
     pub async fn handle(&self, request: &Request) -> Result<Reply, Error> {
         // Boxed here, where it is made: whoever awaits it is copied into boxes of their own, and a
         // copy of all that may ever be in it costs more than the box.
-        Box::pin(self.answer(request, Asked::Reply, None)).await
+        Box::pin(self.answer(request, Asked::Reply, Came::Here)).await
+    }
+
+    /// As [`Self::handle`], without a look for earlier tries. The caller has just given the request its id, and sends
+    /// it nowhere else before this returns.
+    ///
+    /// # Errors
+    /// As [`Self::handle`].
+    pub async fn handle_new(&self, request: &Request) -> Result<Reply, Error> {
+        Box::pin(self.answer(request, Asked::Reply, Came::New)).await
     }
 
     /// As [`Self::handle`], in this term alone: the request may have gone elsewhere since. A `witness`
@@ -164,18 +173,13 @@ impl Pipeline {
         term: u64,
         witness: Option<u64>,
     ) -> Result<Reply, Error> {
-        Box::pin(self.answer(request, Asked::Reply, Some(Sent { term, witness }))).await
+        Box::pin(self.answer(request, Asked::Reply, Came::Sent { term, witness })).await
     }
 
-    async fn answer(
-        &self,
-        request: &Request,
-        asked: Asked,
-        sent: Option<Sent>,
-    ) -> Result<Reply, Error> {
+    async fn answer(&self, request: &Request, asked: Asked, came: Came) -> Result<Reply, Error> {
         // Not `ready`, which holds a whole reply: the future that it is passed to would have room for that twice.
         let nothing = async { Ok(Reply::default()) };
-        self.answer_after(request, asked, sent, nothing).await
+        self.answer_after(request, asked, came, nothing).await
     }
 
     /// `act` is what follows a verdict.
@@ -183,19 +187,19 @@ impl Pipeline {
         &self,
         request: &Request,
         asked: Asked,
-        sent: Option<Sent>,
+        came: Came,
         act: impl Future<Output = Result<Reply, Error>> + Send,
     ) -> Result<Reply, Error> {
         let begun = Instant::now();
         let deadline = begun + REQUEST_TIME_MAX;
         let mut span = Span::begin("handle", trace::Step::Inner, &request.id);
-        let _turn = self.once.turn(request, deadline).await?;
+        let _turn = self.once.turn(request, came, deadline).await?;
         let entered = self.stages.enter(json::room_for_object(&request.params));
-        let mut known = Known { is_staged: entered.is_some(), ..Known::of(request, sent) };
+        let mut known = Known { is_staged: entered.is_some(), ..Known::of(request, came) };
         let outcome = loop {
             // On the heap, as what follows: it is large, and whoever awaits it is larger yet.
             let attempt = guarded(Box::pin(self.attempt(request, asked, &mut known))).await;
-            known.is_staged = false;
+            (known.is_staged, known.is_new) = (false, false);
             match attempt {
                 Ok(Attempt::Done(outcome)) => break *outcome,
                 Ok(Attempt::Conflict(contested, mode)) => {
@@ -262,7 +266,7 @@ impl Pipeline {
     /// As [`Self::handle`].
     pub async fn local(&self, request: &Request, target: &Target) -> Result<Reply, Error> {
         let mut txn = Txn::without_storage(self.clock.now());
-        let known = Known::of(request, None);
+        let known = Known::of(request, Came::Here);
         guarded(Box::pin(self.run(&mut txn, request, &known, Some(target)))).await
     }
 

@@ -13,7 +13,7 @@ use std::time::Duration;
 use tokio::time::Instant;
 
 use super::locks::{Lock, Locks};
-use super::{Attempt, Commit, Known, Pipeline, log_error};
+use super::{Attempt, Came, Commit, Known, Pipeline, log_error};
 use crate::audit::Side;
 use crate::barrier::{Repeat, Response};
 use crate::clock::Timestamp;
@@ -67,16 +67,19 @@ impl Waits {
 }
 
 impl Once {
-    /// Waits while the same request runs. `None`: it has no id.
+    /// Waits while the same request runs. `None`: it has no id, or one that nobody else knows yet.
     ///
     /// # Errors
     /// Where it still runs when the deadline comes.
     pub(super) async fn turn(
         &self,
         request: &Request,
+        came: Came,
         deadline: Instant,
     ) -> Result<Option<Lock<RequestId>>, Error> {
-        let Some(id) = request.known_as else { return Ok(None) };
+        let Some(id) = request.known_as.filter(|_| !matches!(came, Came::New)) else {
+            return Ok(None);
+        };
         self.running.lock(id, deadline).await.ok_or(Error::LeadershipLost).map(Some)
     }
 
@@ -145,7 +148,9 @@ impl Pipeline {
         if *known.term.get_or_insert(point.leadership.term) != point.leadership.term {
             return Err(Error::NotActive);
         }
-        if let Some(outcome) = self.recall(request, point.view.as_ref())? {
+        if !known.is_new
+            && let Some(outcome) = self.recall(request, point.view.as_ref())?
+        {
             return Ok(Begun::Before(Box::new(outcome)));
         }
         known.view = Some(point.view.clone());

@@ -1,6 +1,6 @@
 //! Whether a request may be, for what is answered outside of the pipeline.
 
-use super::{Asked, Pipeline, Sent};
+use super::{Asked, Came, Pipeline};
 use crate::request::{Error, Reply, Request};
 
 impl Pipeline {
@@ -10,7 +10,7 @@ impl Pipeline {
     /// # Errors
     /// As [`Self::handle`].
     pub async fn judge(&self, request: &Request) -> Result<(), Error> {
-        self.answer(request, Asked::Verdict, None).await.map(drop)
+        self.answer(request, Asked::Verdict, Came::Here).await.map(drop)
     }
 
     /// As [`Self::judge`], in this term alone.
@@ -18,7 +18,7 @@ impl Pipeline {
     /// # Errors
     /// As [`Self::handle`].
     pub async fn judge_in(&self, request: &Request, term: u64) -> Result<(), Error> {
-        self.answer(request, Asked::Verdict, Some(Sent { term, witness: None })).await.map(drop)
+        self.answer(request, Asked::Verdict, Came::Sent { term, witness: None }).await.map(drop)
     }
 
     /// As [`Self::judge`], in this term alone where one is given; then acts, and audit is told
@@ -33,7 +33,7 @@ impl Pipeline {
         term: Option<u64>,
         act: impl Future<Output = Result<Reply, Error>> + Send,
     ) -> Result<Reply, Error> {
-        let sent = term.map(|term| Sent { term, witness: None });
-        self.answer_after(request, Asked::Verdict, sent, act).await
+        let came = term.map_or(Came::Here, |term| Came::Sent { term, witness: None });
+        self.answer_after(request, Asked::Verdict, came, act).await
     }
 }

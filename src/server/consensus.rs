@@ -159,6 +159,11 @@ impl Alone {
         alone.log.observe(follow(barrier.clone()));
         alone
     }
+
+    #[cfg(test)]
+    pub(super) fn memory_log(&self) -> &MemoryLog {
+        &self.log
+    }
 }
 
 /// Takes over the keyring that an entry has written.

@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
+use hyper::header::{HeaderName, HeaderValue};
 
 use super::Node;
 use super::consensus::{Consensus, Role};
@@ -98,10 +99,10 @@ impl Seen {
 }
 
 /// For a client that wants to find, through whichever node, what it has seen through this one.
-pub(super) fn index_header(consensus: &dyn Consensus) -> Option<(String, String)> {
+pub(super) fn index_header(consensus: &dyn Consensus) -> Option<(HeaderName, HeaderValue)> {
     let (index, cluster) = consensus.seen()?;
     let seen = ["v1:", &cluster, ":", &index.to_string(), ":0:"].concat();
-    Some((INDEX.to_owned(), STANDARD.encode(seen)))
+    Some((const { HeaderName::from_static(INDEX) }, STANDARD.encode(seen).try_into().ok()?))
 }
 
 const INDEX: &str = "x-vault-index";

@@ -4,6 +4,7 @@ use std::pin::pin;
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
+use hyper::header::HeaderName;
 use metrics::counter;
 use tokio::sync::{Semaphore, SemaphorePermit};
 use tokio::time::{Instant, timeout, timeout_at};
@@ -88,7 +89,9 @@ impl Service {
         if saves && answer.outcome.is_ok() && answer.redirect.is_none() {
             match Box::pin(self.control.backup()).await {
                 Ok((download, bytes)) => {
-                    answer.headers.insert(backup::BYTES_HEADER.into(), bytes.to_string());
+                    answer
+                        .headers
+                        .push((HeaderName::from_static(backup::BYTES_HEADER), bytes.into()));
                     answer.download = Some(download);
                 }
                 Err(error) => answer.outcome = Err(error),
@@ -200,10 +203,11 @@ impl Service {
         }
         let (mut place, mut doubt) = (None::<(_, Patience)>, Doubt::No);
         let mut roles = self.control.consensus.roles();
+        let mut is_new = number.is_some();
         loop {
             roles.mark_unchanged();
             let begun = Instant::now();
-            match self.once(request, verdict).await {
+            match self.once(request, verdict, std::mem::take(&mut is_new)).await {
                 Try::Done(Err(Error::Sealed)) => return Err(given_up(doubt, Error::Sealed)),
                 Try::Done(outcome) => return outcome,
                 Try::Unseen => {}
@@ -268,11 +272,12 @@ impl Service {
         self.control.consensus.replicated().is_some_and(|node| node.stranded.has_given_up(arrived))
     }
 
-    async fn once(&self, request: &mut Request, verdict: Option<&Target>) -> Try {
+    /// `is_new`: see [`Pipeline::handle_new`].
+    async fn once(&self, request: &mut Request, verdict: Option<&Target>, is_new: bool) -> Try {
         match self.control.consensus.role() {
             Role::Active => {
                 self.pipeline.note_finished(self.origin.id, &self.origin.finished());
-                match self.handle(request, verdict).await {
+                match self.handle(request, verdict, is_new).await {
                     Err(Error::NotActive) => Try::Again(Doubt::No),
                     Err(Error::LeadershipLost) => Try::Again(Doubt::Yes),
                     outcome => Try::Done(outcome),
@@ -285,9 +290,18 @@ impl Service {
 
     /// On the active node. What is each node's own is done as on a standby: where this node has
     /// just become active, the verdict that it asked for before is the answer that the log has.
-    async fn handle(&self, request: &Request, verdict: Option<&Target>) -> Result<Reply, Error> {
+    async fn handle(
+        &self,
+        request: &Request,
+        verdict: Option<&Target>,
+        is_new: bool,
+    ) -> Result<Reply, Error> {
         self.check_seen(request).await?;
-        let Some(target) = verdict else { return self.pipeline.handle(request).await };
+        let target = match verdict {
+            Some(target) => target,
+            None if is_new => return self.pipeline.handle_new(request).await,
+            None => return self.pipeline.handle(request).await,
+        };
         Box::pin(self.pipeline.judge(request)).await?;
         Box::pin(self.pipeline.local(request, target)).await
     }

@@ -66,7 +66,9 @@ async fn index_of_an_answer_is_found_through_every_node_and_one_that_never_was_i
             node.running.node.answer_on_standby(StandbyAnswers::Reads);
         }
         b.write("kv/x", &root, json!({ "v": 1 })).await.unwrap();
-        let index = read(&b, "kv/x", &root, &[]).await.headers["x-vault-index"].clone();
+        let headers = read(&b, "kv/x", &root, &[]).await.headers;
+        let (_, index) = headers.iter().find(|(name, _)| name == "x-vault-index").unwrap();
+        let index = index.to_str().unwrap().to_owned();
         assert_eq!(data(&read(node, "kv/x", &root, &[("x-vault-index", &index)]).await), 1);
         let text = String::from_utf8(STANDARD.decode(&index).unwrap()).unwrap();
         let parts: Vec<&str> = text.split(':').collect();

@@ -78,7 +78,7 @@ impl Handler for Echo {
                 _ => Ok(told(&request)),
             };
             let mut answer = Answer::from(outcome);
-            answer.headers.insert("x-vault-index".to_owned(), "7".to_owned());
+            answer.headers.push(("x-vault-index".parse().unwrap(), 7.into()));
             answer
         })
     }
