@@ -8,7 +8,7 @@ use std::collections::BTreeMap;
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
-use serde::ser::SerializeMap;
+use serde::ser::{Error as _, SerializeMap};
 use serde::{Serialize, Serializer};
 use serde_json::{Map, Value, json};
 use x509_parser::prelude::{FromDer as _, X509Certificate};
@@ -18,7 +18,8 @@ use super::options::Shape;
 use super::{PolicyResults, Record, Side};
 use crate::crypto::sha256;
 use crate::mount::{MountEntry, Table};
-use crate::request::{Auth, Body, Caller, Error, Reply, Request, WrapInfo};
+use crate::request::wire::{Malformed, parse};
+use crate::request::{Auth, Body, Caller, Error, Params, Reply, Request, WrapInfo};
 
 /// Request headers that are logged, in lower case, and whether hashed.
 pub(super) type Headers = BTreeMap<String, bool>;
@@ -302,7 +303,7 @@ impl Entry<'_> {
         if let Some(lease) = reply.lease.as_ref().filter(|lease| !lease.id.is_empty()) {
             response.serialize_entry("secret", &json!({ "lease_id": lease.id }))?;
         }
-        if let Some(data) = self.reply_data(reply) {
+        if let Some(data) = self.reply_data(reply).map_err(M::Error::custom)? {
             let clear =
                 record.mount.map(|mount| mount.config.audit_non_hmac_response_keys.as_slice());
             let mut clear = Cow::from(clear.unwrap_or_default());
@@ -322,12 +323,14 @@ impl Entry<'_> {
     }
 
     /// Not hashed yet.
-    fn reply_data<'r>(&self, reply: &'r Reply) -> Option<Cow<'r, Map<String, Value>>> {
+    fn reply_data<'r>(&self, reply: &'r Reply) -> Result<Option<Cow<'r, Params>>, Malformed> {
         let counts = self.writing.shape.elide_list_responses && self.record.operation.lists();
-        Some(match &reply.body {
+        Ok(Some(match &reply.body {
             // What is in the wrapping is not answered.
-            _ if reply.wrap_info.is_some() => return None,
-            Body::Empty | Body::Forwarded(_) => return None,
+            _ if reply.wrap_info.is_some() => return Ok(None),
+            Body::Empty => return Ok(None),
+            Body::Written(data) if counts => Cow::Owned(counted(&parse(data)?)),
+            Body::Written(data) => Cow::Owned(parse(data)?),
             Body::Data(data) if counts => Cow::Owned(counted(data)),
             Body::Data(data) | Body::Bare(Value::Object(data)) => Cow::Borrowed(data),
             Body::Keys(keys) if counts => {
@@ -340,7 +343,7 @@ impl Entry<'_> {
                 ("http_raw_body".to_owned(), STANDARD.encode(&raw.bytes).into()),
                 ("http_status_code".to_owned(), reply.status.unwrap_or(200).into()),
             ])),
-        })
+        }))
     }
 }
 

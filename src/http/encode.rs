@@ -45,7 +45,7 @@ pub(super) fn outcome(outcome: Result<Reply, Error>, asked: &Asked) -> Encoded {
             let (mut headers, body) = match reply.body {
                 Body::Raw(raw) => (with_content_type(headers, &raw.content_type), raw.bytes.into()),
                 Body::Bare(value) => (headers, to_bytes(&value, Newline::Without)),
-                Body::Data(_) | Body::Keys(_) | Body::Forwarded(_) | Body::Empty => {
+                Body::Data(_) | Body::Keys(_) | Body::Written(_) | Body::Empty => {
                     (headers, envelope(reply, asked, Newline::Without))
                 }
             };
@@ -133,7 +133,7 @@ fn reply(reply: Reply, asked: &Asked) -> Encoded {
             }
             (404, envelope(reply, asked, newline))
         }
-        Body::Data(_) | Body::Keys(_) | Body::Forwarded(_) | Body::Empty => {
+        Body::Data(_) | Body::Keys(_) | Body::Written(_) | Body::Empty => {
             (200, envelope(reply, asked, newline))
         }
     };
@@ -148,7 +148,7 @@ fn reply(reply: Reply, asked: &Asked) -> Encoded {
 fn begins_with_a_key(reply: &Reply) -> bool {
     match &reply.body {
         Body::Keys(keys) => !keys.is_empty(),
-        Body::Forwarded(data) => data.starts_with(br#"{"keys":[""#),
+        Body::Written(data) => data.starts_with(br#"{"keys":[""#),
         Body::Empty | Body::Data(_) | Body::Bare(_) | Body::Raw(_) => false,
     }
 }

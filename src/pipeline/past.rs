@@ -8,6 +8,7 @@ use super::{Known, Pipeline};
 use crate::barrier::Pasts;
 use crate::mount::MountEntry;
 use crate::policy::{Access, Acl};
+use crate::request::wire::with_data_read;
 use crate::request::{Body, Error, Operation, Params, Reply, Request};
 use crate::router::Target;
 use crate::txn::Txn;
@@ -96,6 +97,7 @@ impl Pipeline {
         let reads =
             Request { operation: Operation::Read, params: Params::new(), ..request.clone() };
         let found = self.read_then(&mut then, &reads, known, from).await?;
+        let found = with_data_read(found).map_err(Error::internal)?;
         let Body::Data(mut found) = found.body else { return Err(Error::NotFound) };
         let params = match is_versioned {
             false => found,

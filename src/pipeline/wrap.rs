@@ -178,7 +178,7 @@ fn content(reply: &Reply, request_id: &str) -> (Bytes, String) {
         Body::Bare(value) => return (value.to_string().into(), JSON.to_owned()),
         Body::Data(data) => Body::Data(data.clone()),
         Body::Keys(keys) => Body::Keys(keys.clone()),
-        Body::Forwarded(data) => Body::Forwarded(data.clone()),
+        Body::Written(data) => Body::Written(data.clone()),
         Body::Empty => Body::Empty,
     };
     let bare = Reply {
@@ -210,7 +210,7 @@ fn lists_nothing(reply: &Reply) -> bool {
         Body::Data(data) => data.get("keys"),
         Body::Keys(keys) if !keys.is_empty() => return false,
         Body::Empty | Body::Keys(_) => None,
-        Body::Bare(_) | Body::Forwarded(_) | Body::Raw(_) => return false,
+        Body::Bare(_) | Body::Written(_) | Body::Raw(_) => return false,
     };
     reply.warnings.is_empty() && keys.and_then(Value::as_array).is_none_or(|keys| keys.is_empty())
 }

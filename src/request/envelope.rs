@@ -29,7 +29,7 @@ pub fn envelope_around(reply: &Reply, request_id: &str) -> (Vec<u8>, Option<(usi
 fn written(reply: &Reply) -> Option<Bytes> {
     match &reply.body {
         Body::Keys(keys) => Some(keys.to_json()),
-        Body::Forwarded(data) => Some(data.clone()),
+        Body::Written(data) => Some(data.clone()),
         Body::Data(_) | Body::Empty | Body::Bare(_) | Body::Raw(_) => None,
     }
 }

@@ -37,9 +37,9 @@ pub enum Body {
     Data(Map<String, Value>),
     /// [`Self::Data`] that is `{"keys": […]}` and no more.
     Keys(Keys),
-    /// [`Self::Data`] as the active node has written it, after audit: a standby passes it on unread.
-    /// No handler answers so.
-    Forwarded(Bytes),
+    /// [`Self::Data`] that is JSON already, and is sent without being read: what the active node has answered to
+    /// a standby, or a stored secret. Audit reads it. Never bytes as a client has sent them.
+    Written(Bytes),
     /// The whole body, as it is: `sys/health`, `sys/seal-status` and their like.
     Bare(Value),
     Raw(RawBody),

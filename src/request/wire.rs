@@ -23,7 +23,7 @@ pub fn encode_reply(reply: &Reply) -> proto::Reply {
         Body::Empty => None,
         Body::Data(data) => Some(EncodedBody::Data(json::of_object(data).into())),
         Body::Keys(keys) => Some(EncodedBody::Data(keys.to_json())),
-        Body::Forwarded(data) => Some(EncodedBody::Data(data.clone())),
+        Body::Written(data) => Some(EncodedBody::Data(data.clone())),
         Body::Bare(value) => Some(EncodedBody::Bare(json::of_value(value).into())),
         Body::Raw(RawBody { content_type, bytes }) => {
             let (content_type, bytes) = (content_type.clone(), bytes.clone());
@@ -81,27 +81,27 @@ fn decode_reply(reply: proto::Reply) -> Result<Reply, Malformed> {
     decode_forwarded(reply).and_then(with_data_read)
 }
 
-/// With [`Body::Data`] in the place of [`Body::Forwarded`] and [`Body::Keys`].
+/// With [`Body::Data`] in the place of [`Body::Written`] and [`Body::Keys`].
 ///
 /// # Errors
 /// Where that is no object.
 pub fn with_data_read(mut reply: Reply) -> Result<Reply, Malformed> {
     match &reply.body {
-        Body::Forwarded(data) => reply.body = Body::Data(parse(data)?),
+        Body::Written(data) => reply.body = Body::Data(parse(data)?),
         Body::Keys(keys) => reply.body = Body::Data(keys.to_data()),
         Body::Empty | Body::Data(_) | Body::Bare(_) | Body::Raw(_) => {}
     }
     Ok(reply)
 }
 
-/// A reply that is only passed on: its data is [`Body::Forwarded`].
+/// A reply that is only passed on: its data is [`Body::Written`].
 ///
 /// # Errors
 /// Where the message is not one of [`encode_reply`].
 pub fn decode_forwarded(reply: proto::Reply) -> Result<Reply, Malformed> {
     let body = match reply.body {
         None => Body::Empty,
-        Some(EncodedBody::Data(bytes)) => Body::Forwarded(bytes),
+        Some(EncodedBody::Data(bytes)) => Body::Written(bytes),
         Some(EncodedBody::Bare(bytes)) => Body::Bare(parse(&bytes)?),
         Some(EncodedBody::Raw(raw)) => {
             Body::Raw(RawBody { content_type: raw.content_type, bytes: raw.bytes })

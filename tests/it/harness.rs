@@ -13,6 +13,7 @@ use strongroom::log::{BoxFuture, MemoryLog, ReplicatedLog};
 use strongroom::mount::{MountConfig, MountEntry, ROOT_NAMESPACE, Table};
 use strongroom::pipeline::{Parts, Pipeline, VALUE_BYTES_MAX};
 use strongroom::record::SystemKey;
+use strongroom::request::wire::with_data_read;
 use strongroom::request::{Body, Error, Operation, Params, Reply, Request};
 use strongroom::rng::{Rng, SystemRng};
 use strongroom::router::Router;
@@ -284,9 +285,8 @@ impl Server {
 
 /// A reply's `data`, empty where there is none.
 pub(crate) fn data(reply: Reply) -> Map<String, Value> {
-    match reply.body {
+    match with_data_read(reply).unwrap().body {
         Body::Data(data) => data,
-        Body::Keys(keys) => keys.to_data(),
         Body::Bare(Value::Object(data)) => data,
         other => panic!("no data in {other:?}"),
     }
@@ -309,6 +309,7 @@ pub(crate) fn line(outcome: Result<Reply, Error>) -> String {
         Body::Empty => status.to_string(),
         Body::Data(data) => format!("{status} {}", serde_json::to_string(data).unwrap()),
         Body::Keys(keys) => format!("{status} {}", Value::Object(keys.to_data())),
+        Body::Written(data) => format!("{status} {}", str::from_utf8(data).unwrap()),
         other => format!("{status} {other:?}"),
     };
     for warning in &reply.warnings {

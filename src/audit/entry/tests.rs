@@ -241,6 +241,7 @@ fn nothing_secret_stands_in_clear() {
             ..Reply::default()
         },
         Reply { body: Body::Raw(raw), ..Reply::default() },
+        Reply { body: Body::Written(r#"{"a":["CANARY"]}"#.into()), ..Reply::default() },
     ];
     for reply in &replies {
         let line = case.entry(Side::Response(Ok(reply))).to_string();
@@ -250,6 +251,16 @@ fn nothing_secret_stands_in_clear() {
     let mut stranger = self::case();
     stranger.caller = None;
     assert!(!stranger.entry(Side::Request(None)).to_string().contains("CANARY"));
+}
+
+#[test]
+fn data_that_is_json_already_is_recorded_as_any() {
+    let data = json!({ "data": { "a": ["x", 1.10], "b": null }, "metadata": { "version": 1 } });
+    let written = Reply { body: Body::Written(data.to_string().into()), ..Reply::default() };
+    let parsed = Reply::of(&data).unwrap();
+    let entry = |reply| case().entry(Side::Response(Ok(reply)));
+    assert_eq!(entry(&written)["response"]["data"]["metadata"]["version"], 1);
+    assert_eq!(entry(&written), entry(&parsed));
 }
 
 #[test]

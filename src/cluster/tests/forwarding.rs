@@ -265,7 +265,7 @@ async fn a_listing_comes_once_by_each_exchange_until_the_standby_seals() {
         open_long_ways(&world).await;
         for _ in 0..4 * LONG_WAYS {
             let outcome = send(&world, "b", "a", &listing("names")).await.unwrap();
-            let Outcome::Answered(Ok(Reply { body: Body::Forwarded(data), .. })) = outcome else {
+            let Outcome::Answered(Ok(Reply { body: Body::Written(data), .. })) = outcome else {
                 panic!("{outcome:?}")
             };
             assert_eq!(data, serde_json::json!({ "keys": vec!["name"; 2000] }).to_string());

@@ -265,7 +265,7 @@ fn a_standby_does_not_read_a_listing_that_has_keys() {
     let written = crate::request::json::of_value(&json!({ "keys": ["a"] }));
     // Whoever read it would leave the space out.
     let reply =
-        Reply { body: Body::Forwarded([&written[..], b" "].concat().into()), ..data(json!({})) };
+        Reply { body: Body::Written([&written[..], b" "].concat().into()), ..data(json!({})) };
     let passed = outcome(Ok(reply), &asked(Operation::List, "kv/"));
     assert!(text(&passed).contains(r#""data":{"keys":["a"]} ,"#), "{}", text(&passed));
 }
@@ -277,7 +277,7 @@ fn long_data_that_is_json_already_is_answered_alike_and_from_where_it_lies() {
     for (path, is_shared) in [("kv/", true), ("sys/policy", false)] {
         let asked = asked(Operation::List, path);
         let wanted = outcome(Ok(data(json!({ "keys": names })).warn("careful")), &asked);
-        for body in [Body::Keys(keys.clone()), Body::Forwarded(keys.to_json())] {
+        for body in [Body::Keys(keys.clone()), Body::Written(keys.to_json())] {
             let got = outcome(Ok(Reply { body, ..data(json!({})) }.warn("careful")), &asked);
             assert_eq!((got.status, text(&got)), (wanted.status, text(&wanted)), "{path}");
             let mut slices = [IoSlice::new(&[]); 3];

@@ -63,6 +63,24 @@ fn write_read_list_and_delete() {
     );
 }
 
+#[test]
+fn what_is_read_unparsed_is_json_whatever_it_holds() {
+    let server = server();
+    let odd = "\"},\"metadata\":\\\u{0}\n\u{2028}ä";
+    let custom = json!({ "k\"": "v\\".repeat(100) });
+    let send = |operation, path: &str, params: &Value| {
+        data(server.send(operation, path, params, &server.root).unwrap())
+    };
+    let params = json!({ "custom_metadata": custom });
+    server.send(Update, "kv/metadata/a", &params, &server.root).unwrap();
+    for secret in [json!({ odd: [odd, { "metadata": null }] }), json!({}), Value::Null] {
+        let metadata = send(Update, "kv/data/a", &json!({ "data": secret }));
+        assert_eq!(metadata["custom_metadata"], custom);
+        let read = Value::Object(send(Read, "kv/data/a", &Value::Null));
+        assert_eq!(read, json!({ "data": secret, "metadata": metadata }));
+    }
+}
+
 /// As told by OpenBao 2.7.2, but for the program's name.
 #[test]
 fn wrong_input_is_told_as_vault_tells_it() {

@@ -1,3 +1,5 @@
+use std::sync::Arc;
+
 use schemars::JsonSchema;
 use serde::Deserialize;
 use serde_json::{Map, Value};
@@ -9,7 +11,7 @@ use super::{AtPath, readable, writable};
 use crate::clock::Timestamp;
 use crate::duration::SignedDuration;
 use crate::framework::{Call, InPlace};
-use crate::request::{Error, Reply, Request};
+use crate::request::{Body, Error, Reply, Request};
 
 #[derive(Deserialize, JsonSchema)]
 pub(super) struct ReadData {
@@ -25,8 +27,17 @@ pub(super) struct ReadData {
 
 pub(super) async fn read(call: &mut Call<'_>, input: ReadData) -> Result<Reply, Error> {
     let path = readable(call, input.path)?;
-    let (data, metadata) = version(call, &path, Which::new(call, input.version, &input.as_of)?)?;
-    tell("data", data, metadata)
+    let which = Which::new(call, input.version, &input.as_of)?;
+    let (secret, number) = live_version(call, &path, which, "data")?;
+    // Not parsed: each of its names and values would be allocated, only to be written as it was.
+    let data = secret.written_data(&mut call.storage, &path, number)?;
+    let mut text = Vec::with_capacity(data.expose().len() + BESIDE_BYTES);
+    text.extend_from_slice(br#"{"data":"#);
+    text.extend_from_slice(data.expose());
+    text.extend_from_slice(br#","metadata":"#);
+    serde_json::to_writer(&mut text, &secret.beside(number)).map_err(Error::internal)?;
+    text.push(b'}');
+    Ok(Reply { body: Body::Written(text.into()), ..Reply::default() })
 }
 
 #[derive(Deserialize, JsonSchema)]
@@ -46,10 +57,12 @@ pub(super) struct ReadSubkeys {
 
 pub(super) async fn subkeys(call: &mut Call<'_>, input: ReadSubkeys) -> Result<Reply, Error> {
     let path = readable(call, input.path)?;
-    let (data, metadata) = version(call, &path, Which::new(call, input.version, &input.as_of)?)?;
+    let which = Which::new(call, input.version, &input.as_of)?;
+    let (secret, number) = live_version(call, &path, which, "subkeys")?;
+    let data = secret.data(&mut call.storage, &path, number)?;
     // As in OpenBao, a negative depth shows the outermost level.
     let depth = u64::try_from(input.depth).unwrap_or(1);
-    tell("subkeys", data.map(|data| subkeys_of(&data, depth)), metadata)
+    Ok(tell("subkeys", subkeys_of(&data, depth), &secret, number))
 }
 
 /// A version, as it was asked for.
@@ -95,30 +108,27 @@ impl Which {
     }
 }
 
-/// A version's data, unless it is deleted or destroyed, and what is told beside it.
-fn version(
+/// A secret, and the number of its version. Where that is deleted or destroyed: 404 with its metadata, and
+/// null as the member `name`.
+fn live_version(
     call: &mut Call<'_>,
     path: &str,
     which: Which,
-) -> Result<(Option<Value>, Map<String, Value>), Error> {
+    name: &str,
+) -> Result<(Arc<Secret>, u64), Error> {
     let secret = Secret::load_shared(&mut call.storage, path)?.ok_or(Error::NotFound)?;
     let number = which.number(&secret)?;
-    let version = secret.versions.get(&number).ok_or(Error::NotFound)?;
-    let metadata = secret.shown(number).ok_or(Error::NotFound)?;
-    if !version.is_live(call.now) {
-        return Ok((None, metadata));
+    if !secret.versions.get(&number).ok_or(Error::NotFound)?.is_live(call.now) {
+        return Err(Error::NotFoundWith(Box::new(tell(name, Value::Null, &secret, number))));
     }
-    Ok((Some(secret.data(&mut call.storage, path, number)?), metadata))
+    Ok((secret, number))
 }
 
-/// Where there is no data, 404 with the rest.
-fn tell(name: &str, data: Option<Value>, metadata: Map<String, Value>) -> Result<Reply, Error> {
-    let found = data.is_some();
-    let reply = Reply::data(Map::from_iter([
-        (name.to_owned(), data.unwrap_or_default()),
-        ("metadata".to_owned(), Value::Object(metadata)),
-    ]));
-    if found { Ok(reply) } else { Err(Error::NotFoundWith(Box::new(reply))) }
+fn tell(name: &str, data: Value, secret: &Secret, number: u64) -> Reply {
+    Reply::data(Map::from_iter([
+        (name.to_owned(), data),
+        ("metadata".to_owned(), secret.shown(number).into()),
+    ]))
 }
 
 #[derive(Deserialize, JsonSchema)]
@@ -226,3 +236,6 @@ fn check(cas: Option<i64>, config: &Config, secret: &Secret) -> Result<(), Error
 fn not_object(field: &str) -> Error {
     Error::BadRequest(format!("error converting input for field {field:?}: expected an object"))
 }
+
+/// Of what stands around a secret's data, unless it has custom metadata.
+const BESIDE_BYTES: usize = 192;

@@ -11,6 +11,7 @@ use crate::clock::Timestamp;
 use crate::key::{VERSIONS, cohort_at, join_cohort};
 use crate::request::{Error, Params, json};
 use crate::rng::Rng;
+use crate::secret::Secret as Hidden;
 use crate::txn::{Scope, is_default};
 
 /// All that is known of a secret, but its data: one record.
@@ -53,6 +54,16 @@ pub(super) struct Version {
     /// Its data is gone for good.
     #[serde(default, skip_serializing_if = "is_default")]
     pub(super) destroyed: bool,
+}
+
+/// A version as told beside its data.
+#[derive(Serialize)]
+pub(super) struct Beside<'s> {
+    created_time: String,
+    custom_metadata: Option<&'s BTreeMap<String, String>>,
+    deletion_time: String,
+    destroyed: bool,
+    version: u64,
 }
 
 impl Secret {
@@ -137,8 +148,17 @@ impl Secret {
         path: &str,
         number: u64,
     ) -> Result<Value, Error> {
-        let data = mount.get(&self.data_key(path, number))?;
-        data.ok_or_else(|| Error::internal("a version has lost its data"))
+        mount.get(&self.data_key(path, number))?.ok_or_else(lost)
+    }
+
+    /// [`Self::data`] as it is stored: JSON that this program has written.
+    pub(super) fn written_data(
+        &self,
+        mount: &mut Scope<'_>,
+        path: &str,
+        number: u64,
+    ) -> Result<Hidden<Vec<u8>>, Error> {
+        mount.get_bytes(&self.data_key(path, number))?.ok_or_else(lost)
     }
 
     /// Where a version's data is.
@@ -164,7 +184,7 @@ impl Secret {
         // What a transaction has seen, no node looks up again. It changes with the secret's own record
         // alone, so that nothing more can conflict.
         mount.exists(&key)?;
-        mount.put_bytes(&key, crate::secret::Secret::new(json::of_value(data)))?;
+        mount.put_bytes(&key, Hidden::new(json::of_value(data)))?;
         let kept = config.versions_max(self.max_versions);
         if number - self.oldest_version >= kept {
             self.oldest_version = number - kept + 1;
@@ -237,16 +257,24 @@ impl Secret {
         until.map(|(number, _)| *number).next_back()
     }
 
-    /// A version as told beside its data. `None` where there is none of this number.
-    pub(super) fn shown(&self, number: u64) -> Option<Params> {
+    /// `None` where there is no version of this number.
+    pub(super) fn beside(&self, number: u64) -> Option<Beside<'_>> {
         let version = self.versions.get(&number)?;
-        Some(Map::from_iter([
-            ("created_time".to_owned(), version.created.rfc3339().into()),
-            ("custom_metadata".to_owned(), self.custom_metadata_shown()),
-            ("deletion_time".to_owned(), version.deletion_shown().into()),
-            ("destroyed".to_owned(), version.destroyed.into()),
-            ("version".to_owned(), number.into()),
-        ]))
+        Some(Beside {
+            created_time: version.created.rfc3339(),
+            custom_metadata: Some(&self.custom_metadata).filter(|custom| !custom.is_empty()),
+            deletion_time: version.deletion_shown(),
+            destroyed: version.destroyed,
+            version: number,
+        })
+    }
+
+    /// [`Self::beside`], as a reply's data.
+    pub(super) fn shown(&self, number: u64) -> Option<Params> {
+        match serde_json::to_value(self.beside(number)?) {
+            Ok(Value::Object(shown)) => Some(shown),
+            _ => None,
+        }
     }
 
     /// The whole record, as `metadata/` tells it.
@@ -308,6 +336,10 @@ impl Version {
     fn deletion_shown(&self) -> String {
         self.deletion.map(Timestamp::rfc3339).unwrap_or_default()
     }
+}
+
+fn lost() -> Error {
+    Error::internal("a version has lost its data")
 }
 
 fn metadata_key(path: &str) -> String {

@@ -31,11 +31,7 @@ impl Whole {
         };
         let mut data = BTreeMap::new();
         for (number, _) in secret.versions.iter().filter(|(_, version)| !version.destroyed) {
-            let stored = mount.get_bytes(&secret.data_key(path, *number))?;
-            data.insert(
-                *number,
-                stored.ok_or_else(|| Error::internal("a version has lost its data"))?,
-            );
+            data.insert(*number, secret.written_data(mount, path, *number)?);
         }
         Ok(Some(Self { secret, data }))
     }
