@@ -84,6 +84,10 @@ fn case() -> Case {
 
 impl Case {
     fn entry(&self, side: Side<'_>) -> Value {
+        self.try_entry(side).unwrap()
+    }
+
+    fn try_entry(&self, side: Side<'_>) -> serde_json::Result<Value> {
         let hasher = hasher();
         let writing = Writing { hasher: &hasher, shape: &self.shape, headers: &self.headers };
         let record = Record {
@@ -96,10 +100,10 @@ impl Case {
             side,
         };
         let entry = writing.entry(&record, "2026-11-24T11:04:39.554Z");
-        let (line, tree) = (serde_json::to_string(&entry).unwrap(), json!(entry));
+        let (line, tree) = (serde_json::to_string(&entry)?, json!(entry));
         // A member that is written twice would be in the tree once.
         assert_eq!(line, tree.to_string());
-        tree
+        Ok(tree)
     }
 }
 
@@ -261,6 +265,13 @@ fn data_that_is_json_already_is_recorded_as_any() {
     let entry = |reply| case().entry(Side::Response(Ok(reply)));
     assert_eq!(entry(&written)["response"]["data"]["metadata"]["version"], 1);
     assert_eq!(entry(&written), entry(&parsed));
+}
+
+#[test]
+fn data_that_cannot_be_parsed_makes_no_record_and_is_not_told() {
+    let reply = Reply { body: Body::Written(r#"{"a":"CANARY"#.into()), ..Reply::default() };
+    let error = case().try_entry(Side::Response(Ok(&reply))).unwrap_err();
+    assert!(!error.to_string().contains("CANARY"), "{error}");
 }
 
 #[test]
