@@ -19,7 +19,7 @@ tests:
             exp_annotations:
               summary: "b is sealed"
               description: "It replicates and votes, but cannot serve or take over. Give it a threshold of shares: strongroom operator unseal."
-              runbook: deploy/runbooks/lost-one-node.md
+              runbook: docs/runbooks/lost-one-node.md
   - name: a cluster without an active node pages, also when nobody answers
     interval: 5s
     input_series:
@@ -37,7 +37,7 @@ tests:
             exp_annotations:
               summary: "no node is active: clients are not served"
               description: "Too many nodes are down or sealed, or they do not reach each other's cluster_addr."
-              runbook: deploy/runbooks/lost-two-nodes.md
+              runbook: docs/runbooks/lost-two-nodes.md
   - name: a failover is no flapping, many are
     interval: 1m
     input_series:
@@ -51,7 +51,7 @@ tests:
             exp_annotations:
               summary: "the leader has changed 15 times in 15 minutes"
               description: "A slow disk, a starved processor or a lossy network makes heartbeats late. ha_profile = \"wan\" helps where latency is high by nature."
-              runbook: deploy/runbooks/lost-one-node.md
+              runbook: docs/runbooks/lost-one-node.md
   - name: server errors count by their share
     interval: 1m
     input_series:
@@ -82,7 +82,7 @@ tests:
             exp_annotations:
               summary: "b does not answer"
               description: "The process, its host or the network is down. The cluster serves as long as a majority is up."
-              runbook: deploy/runbooks/lost-one-node.md
+              runbook: docs/runbooks/lost-one-node.md
   - name: a disk is full by bytes or by share
     interval: 1m
     input_series:
@@ -98,7 +98,7 @@ tests:
             exp_annotations:
               summary: "b has 4G of its data disk left"
               description: "Below a reserve of some 320 MB on a majority, writes are refused with 507; reads go on."
-              runbook: deploy/runbooks/disk-full.md
+              runbook: docs/runbooks/disk-full.md
   - name: a small disk too, though a fifth is free
     interval: 1m
     input_series:
@@ -115,7 +115,7 @@ tests:
             exp_annotations:
               summary: "a has 900M of its data disk left"
               description: "Below a reserve of some 320 MB on a majority, writes are refused with 507; reads go on."
-              runbook: deploy/runbooks/disk-full.md
+              runbook: docs/runbooks/disk-full.md
   - name: two active nodes page once a failover would be over
     interval: 10s
     input_series:
@@ -132,7 +132,7 @@ tests:
             exp_annotations:
               summary: "2 nodes say that they are active"
               description: "One of them is cut off and has not noticed: it answers nothing, as it cannot confirm its leadership. Look at the network between nodes."
-              runbook: deploy/runbooks/lost-one-node.md
+              runbook: docs/runbooks/lost-one-node.md
   - name: a removed node that still runs
     interval: 1m
     input_series:
@@ -149,7 +149,7 @@ tests:
             exp_annotations:
               summary: "b was taken out of its cluster and is still running"
               description: "Stop it, or wipe its data folder and let it join again."
-              runbook: deploy/runbooks/lost-one-node.md
+              runbook: docs/runbooks/lost-one-node.md
   - name: the slowest requests, not the middle ones
     interval: 1m
     input_series:
@@ -166,7 +166,7 @@ tests:
             exp_annotations:
               summary: "the slowest requests of b take 900 ms"
               description: "Compare with vault_raft_commitTime (disk and network) and vault_audit_log_request (audit devices)."
-              runbook: deploy/runbooks/disk-full.md
+              runbook: docs/runbooks/disk-full.md
   - name: requests that wait
     interval: 10s
     input_series:
@@ -183,7 +183,7 @@ tests:
             exp_annotations:
               summary: "500 requests wait on b for an active node"
               description: "They get 503 when their time is over."
-              runbook: deploy/runbooks/lost-two-nodes.md
+              runbook: docs/runbooks/lost-two-nodes.md
   - name: a node that stays stalled, and one that was for a moment
     interval: 10s
     input_series:
@@ -200,7 +200,7 @@ tests:
             exp_annotations:
               summary: "a part of b hangs"
               description: "It cannot take over, and the cluster may not survive the loss of another. Its log says what hangs: most often the data disk."
-              runbook: deploy/runbooks/lost-one-node.md
+              runbook: docs/runbooks/lost-one-node.md
   - name: a node that lost its log and cannot catch up, and one that did at once
     interval: 10s
     input_series:
@@ -214,7 +214,7 @@ tests:
             exp_annotations:
               summary: "b has lost part of its log"
               description: "It does not vote until it has caught up with a leader. Check its disk, and that the other nodes are running."
-              runbook: deploy/runbooks/lost-log.md
+              runbook: docs/runbooks/lost-log.md
   - name: a second process with a member's identity
     interval: 1m
     input_series:
@@ -227,7 +227,7 @@ tests:
             exp_annotations:
               summary: "a has refused a second process with a member's identity"
               description: "A data directory was copied, or a machine was cloned."
-              runbook: deploy/runbooks/copied-data-directory.md
+              runbook: docs/runbooks/copied-data-directory.md
       - eval_time: 20m
         alertname: StrongroomDuplicateIdentity
         exp_alerts: []
@@ -244,7 +244,7 @@ tests:
             exp_annotations:
               summary: "the state of b is damaged"
               description: "It has not been able to repair itself, and it saves no intact snapshots. Its log says why."
-              runbook: deploy/runbooks/damaged-data.md
+              runbook: docs/runbooks/damaged-data.md
   - name: one node has repaired its damaged state
     interval: 1m
     input_series:
@@ -258,7 +258,7 @@ tests:
             exp_annotations:
               summary: "b has repaired its damaged state"
               description: "Check its disk and its memory."
-              runbook: deploy/runbooks/damaged-data.md
+              runbook: docs/runbooks/damaged-data.md
   - name: the state of one node differs from another node's
     interval: 1m
     input_series:
@@ -272,7 +272,7 @@ tests:
             exp_annotations:
               summary: "the state of b differs from another node's"
               description: "No majority says which is right. Start the voters that are down."
-              runbook: deploy/runbooks/damaged-data.md
+              runbook: docs/runbooks/damaged-data.md
   - name: records on one node fail authentication
     interval: 1m
     input_series:
@@ -286,7 +286,7 @@ tests:
             exp_annotations:
               summary: "records on b fail authentication"
               description: "They match their checksums, so they were damaged before an upgrade computed those, or were tampered with."
-              runbook: deploy/runbooks/damaged-data.md
+              runbook: docs/runbooks/damaged-data.md
   - name: a voter that the leader does not hear of
     interval: 10s
     input_series:
@@ -303,7 +303,7 @@ tests:
             exp_annotations:
               summary: "the leader does not hear of n3, or that is behind or stalled"
               description: "Its process, its disk, its cluster_addr or the network between them."
-              runbook: deploy/runbooks/lost-one-node.md
+              runbook: docs/runbooks/lost-one-node.md
   - name: a cluster that the next loss stops
     interval: 1m
     input_series:
@@ -319,7 +319,7 @@ tests:
             exp_annotations:
               summary: "the next node that fails stops the cluster"
               description: "Too few voters are healthy: bring back or replace the missing one."
-              runbook: deploy/runbooks/lost-one-node.md
+              runbook: docs/runbooks/lost-one-node.md
   - name: a follower that is behind
     interval: 1m
     input_series:
@@ -336,7 +336,7 @@ tests:
             exp_annotations:
               summary: "n3 is 9000 entries behind"
               description: "It catches up, or its disk is too slow for the load; after a long pause it is sent a snapshot."
-              runbook: deploy/runbooks/lost-one-node.md
+              runbook: docs/runbooks/lost-one-node.md
   - name: a follower that says nothing
     interval: 10s
     input_series:
@@ -353,7 +353,7 @@ tests:
             exp_annotations:
               summary: "n3 has not answered its leader for 9k ms"
               description: "If the leader fails now, this node may be needed."
-              runbook: deploy/runbooks/lost-one-node.md
+              runbook: docs/runbooks/lost-one-node.md
   - name: commits that are slow for long
     interval: 1m
     input_series:
@@ -370,7 +370,7 @@ tests:
             exp_annotations:
               summary: "commits take up to 900 ms"
               description: "Each waits for a majority's disks: look at fsync latency and at the network between nodes."
-              runbook: deploy/runbooks/disk-full.md
+              runbook: docs/runbooks/disk-full.md
   - name: entries that are committed and not applied
     interval: 10s
     input_series:
@@ -387,7 +387,7 @@ tests:
             exp_annotations:
               summary: "b has 5000 committed entries to apply"
               description: "It could not serve at once if it became active."
-              runbook: deploy/runbooks/lost-one-node.md
+              runbook: docs/runbooks/lost-one-node.md
   - name: a node that cannot forward
     interval: 1m
     input_series:
@@ -404,7 +404,7 @@ tests:
             exp_annotations:
               summary: "b cannot forward requests to the active node"
               description: "Its clients wait or get 503 while those of other nodes are served: look at cluster_addr and certificates."
-              runbook: deploy/runbooks/certificate-expired.md
+              runbook: docs/runbooks/certificate-expired.md
   - name: versions differ for longer than an upgrade takes
     interval: 1m
     input_series:
@@ -422,7 +422,7 @@ tests:
             exp_annotations:
               summary: "nodes run 2 different versions"
               description: "An upgrade was not finished: new formats are written only once all nodes can read them."
-              runbook: deploy/runbooks/rolling-upgrade.md
+              runbook: docs/runbooks/rolling-upgrade.md
   - name: the first request that audit did not take
     interval: 10s
     input_series:
@@ -439,7 +439,7 @@ tests:
             exp_annotations:
               summary: "requests were refused because no audit device took them"
               description: "b: a disk is full, a collector is down, or a device hangs."
-              runbook: deploy/runbooks/audit-blocked.md
+              runbook: docs/runbooks/audit-blocked.md
   - name: the first response that audit did not take
     interval: 10s
     input_series:
@@ -456,7 +456,7 @@ tests:
             exp_annotations:
               summary: "requests ran whose answers no audit device took"
               description: "b: their clients got an error, yet what they asked for was done."
-              runbook: deploy/runbooks/audit-blocked.md
+              runbook: docs/runbooks/audit-blocked.md
   - name: audit that is slow for long
     interval: 1m
     input_series:
@@ -473,7 +473,7 @@ tests:
             exp_annotations:
               summary: "audit takes up to 900 ms of each request"
               description: "Every request waits for it, twice."
-              runbook: deploy/runbooks/audit-blocked.md
+              runbook: docs/runbooks/audit-blocked.md
   - name: a disk that is full tomorrow
     interval: 1m
     input_series:
@@ -490,7 +490,7 @@ tests:
             exp_annotations:
               summary: "the data disk of b is full within a day at this rate"
               description: "The log is kept short by snapshots: what grows is data, or another program's."
-              runbook: deploy/runbooks/disk-full.md
+              runbook: docs/runbooks/disk-full.md
   - name: a schedule that saves no more, and one that never did, also after a change of the active node
     interval: 1m
     input_series:
@@ -511,7 +511,7 @@ tests:
             exp_annotations:
               summary: "the snapshots of late are overdue"
               description: "None was saved for one and a half intervals, or none ever. Its status says why."
-              runbook: deploy/runbooks/snapshot-stale.md
+              runbook: docs/runbooks/snapshot-stale.md
   - name: a restored copy that stays paused, not one that is resumed promptly
     interval: 1m
     input_series:
@@ -529,7 +529,7 @@ tests:
             exp_annotations:
               summary: "copy is a restored copy, and its external effects are paused"
               description: "It revokes no database users, rotates no passwords and saves no automatic snapshots. If it replaces the original cluster, run `strongroom operator resume-external-effects`."
-              runbook: deploy/runbooks/external-effects-paused.md
+              runbook: docs/runbooks/external-effects-paused.md
   - name: a certificate of a listener that ends within two weeks
     interval: 1m
     input_series:
@@ -543,7 +543,7 @@ tests:
             exp_annotations:
               summary: "the certificate of m ends in 10d 0h 0m 0s"
               description: "Put a new pair in its place: it is taken up within seconds, without a restart."
-              runbook: deploy/runbooks/certificate-expired.md
+              runbook: docs/runbooks/certificate-expired.md
   - name: a certificate of the cluster that was not renewed
     interval: 1m
     input_series:
@@ -560,7 +560,7 @@ tests:
             exp_annotations:
               summary: "b has not renewed its certificate for the cluster"
               description: "It renews by itself at two thirds of its life, with an unsealed active node."
-              runbook: deploy/runbooks/certificate-expired.md
+              runbook: docs/runbooks/certificate-expired.md
   - name: open connections and files
     interval: 1m
     input_series:
@@ -577,7 +577,7 @@ tests:
             exp_annotations:
               summary: "b has 60000 connections and files open"
               description: "Clients that do not reuse connections, or an attack; max_connections bounds a listener."
-              runbook: deploy/runbooks/lease-storm.md
+              runbook: docs/runbooks/lease-storm.md
   - name: a clock that is wrong
     interval: 1m
     input_series:
@@ -594,7 +594,7 @@ tests:
             exp_annotations:
               summary: "the clock of c is 40 s off its leader's"
               description: "Its time service is not working. The cluster follows the majority of the clocks."
-              runbook: deploy/runbooks/clock-skew.md
+              runbook: docs/runbooks/clock-skew.md
   - name: a clock that jumps
     interval: 1m
     input_series:
@@ -612,7 +612,7 @@ tests:
             exp_annotations:
               summary: "the clock of a is far from the cluster's time"
               description: "If most clocks have jumped forward, the cluster follows them within five minutes, and tokens and leases expire."
-              runbook: deploy/runbooks/clock-skew.md
+              runbook: docs/runbooks/clock-skew.md
       - eval_time: 1m
         alertname: StrongroomExpiryPaused
         exp_alerts: []
@@ -623,7 +623,7 @@ tests:
             exp_annotations:
               summary: "the cluster's time has advanced suddenly on a"
               description: "This is expected after a long downtime. Otherwise correct the clocks: revocations resume within five minutes."
-              runbook: deploy/runbooks/clock-skew.md
+              runbook: docs/runbooks/clock-skew.md
       - eval_time: 1m
         alertname: StrongroomClockJumped
         exp_alerts: []
@@ -634,7 +634,7 @@ tests:
             exp_annotations:
               summary: "the clock of a has jumped, or the cluster's time was set back"
               description: "The node's log says by how much."
-              runbook: deploy/runbooks/clock-skew.md
+              runbook: docs/runbooks/clock-skew.md
   - name: the first root token that someone makes
     interval: 10s
     input_series:
@@ -651,7 +651,7 @@ tests:
             exp_annotations:
               summary: "someone has made a root token"
               description: "It may do everything. If nobody has planned it, audit tells who it was."
-              runbook: deploy/runbooks/leaked-root-token.md
+              runbook: docs/runbooks/leaked-root-token.md
   - name: leases that a backend does not end
     interval: 1m
     input_series:
@@ -668,7 +668,7 @@ tests:
             exp_annotations:
               summary: "2000 leases wait to be ended"
               description: "What they gave access to is still open: a backend is down or slow, or more end than it can take."
-              runbook: deploy/runbooks/lease-storm.md
+              runbook: docs/runbooks/lease-storm.md
   - name: a webhook whose receiver is down
     interval: 1m
     input_series:
@@ -686,7 +686,7 @@ tests:
             exp_annotations:
               summary: "a webhook has failed for 15 minutes"
               description: "Its events wait, and are dropped after three days. Its status says why."
-              runbook: deploy/runbooks/webhook-failing.md
+              runbook: docs/runbooks/webhook-failing.md
       - eval_time: 14m
         alertname: StrongroomWebhookEventsDropped
         exp_alerts: []
@@ -697,4 +697,4 @@ tests:
             exp_annotations:
               summary: "a webhook has dropped events"
               description: "Its receiver will never get them. The status of each webhook counts them."
-              runbook: deploy/runbooks/webhook-failing.md
+              runbook: docs/runbooks/webhook-failing.md

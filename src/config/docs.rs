@@ -20,7 +20,7 @@ pub fn advice(text: &str) -> Option<String> {
     if text.contains("unknown key") {
         return Some(match named.last().filter(|_| text.contains("did you mean")) {
             Some(meant) => format!("Write `{meant}`, or remove the line."),
-            None => "Remove the line. deploy/config/KEYS.md lists the valid keys.".into(),
+            None => "Remove the line. docs/reference/configuration.md lists the valid keys.".into(),
         });
     }
     if text.contains(" is not supported: ") {

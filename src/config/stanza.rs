@@ -2,7 +2,7 @@
 //!
 //! The `stanza!` macro generates a struct, its parser and its documentation from one list of keys,
 //! so the three cannot drift apart. Each key is a field with a type, a default written as it would
-//! be in a file, and a doc comment, which becomes its description in `deploy/config/KEYS.md`.
+//! be in a file, and a doc comment, which becomes its description in `docs/reference/configuration.md`.
 
 use std::time::Duration;
 

@@ -79,7 +79,7 @@ stanza! {
         /// API address of the node to join through. Set either this or `auto_join`.
         pub leader_api_addr: Option<Endpoint>,
         /// Finds the nodes to join through `aws`, `azure`, `gce` or `k8s`, again for each attempt.
-        /// docs/auto-join.md lists each provider's keys.
+        /// docs/operations/auto-join.md lists each provider's keys.
         pub auto_join: Option<Query>,
         /// URL scheme of the addresses that `auto_join` finds. The default is `https`.
         pub auto_join_scheme: Option<Scheme>,
@@ -305,7 +305,7 @@ fn refusal(label: &str, file: &str) -> String {
     format!(
         "`storage {label:?}` is not available, because Strongroom replicates its own data. To \
          move the data, {how}. Then replace this block with `storage \"raft\" {{ path = \
-         \"/var/lib/strongroom\" }}` and restore the snapshot; see docs/migration.md"
+         \"/var/lib/strongroom\" }}` and restore the snapshot; see docs/migration/README.md"
     )
 }
 

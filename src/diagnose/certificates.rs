@@ -163,7 +163,7 @@ fn dates(certificate: &X509Certificate<'_>) -> Check {
     let (begin, end) = (certificate.validity().not_before, certificate.validity().not_after);
     let days = end.timestamp().saturating_sub(now).div_euclid(DAY_SECONDS);
     let advice = "Renew the certificate and replace the file. Then send the server SIGHUP, or wait \
-                  10 seconds (deploy/runbooks/certificate-expired.md).";
+                  10 seconds (docs/runbooks/certificate-expired.md).";
     if begin.timestamp() > now {
         let advice = "Check this machine's clock and the certificate's start date.";
         return Check::fail(&name, &format!("The certificate is not valid until {begin}."), advice);

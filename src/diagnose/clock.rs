@@ -43,4 +43,4 @@ fn logged(path: &Path) -> Option<Timestamp> {
 
 const NAME: &str = "Check Time Of Data";
 
-const ADVICE: &str = "Check this machine's clock, and see deploy/runbooks/clock-skew.md.";
+const ADVICE: &str = "Check this machine's clock, and see docs/runbooks/clock-skew.md.";

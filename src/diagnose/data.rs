@@ -92,11 +92,9 @@ fn peers_file(path: &Path) -> Check {
         Ok(true) => Check::warn(
             NAME,
             "The next start drops all other members if raft/peers.json names this node, and fails if it does not.",
-            "Remove the file unless you are following deploy/runbooks/lost-two-nodes.md.",
+            "Remove the file unless you are following docs/runbooks/lost-two-nodes.md.",
         ),
-        Err(error) => {
-            Check::fail(NAME, &error.to_string(), "See deploy/runbooks/lost-two-nodes.md.")
-        }
+        Err(error) => Check::fail(NAME, &error.to_string(), "See docs/runbooks/lost-two-nodes.md."),
     }
 }
 
@@ -136,7 +134,7 @@ fn log_and_state(path: &Path, identity: Option<&Identity>, server_pid: Option<u3
         let text = format!(
             "The log has lost data: {cause}. The node will not vote until it has caught up."
         );
-        Check::warn(LOG, &text, "Follow deploy/runbooks/lost-log.md.")
+        Check::warn(LOG, &text, "Follow docs/runbooks/lost-log.md.")
     });
     let state = confirmed(STATE, || {
         Ok(match preflight::check_state(path, identity, purged, Depth::Full)? {
@@ -181,4 +179,4 @@ fn log_text(found: Option<Glance>) -> String {
     format!("{last}{}; {mebibytes} MiB.", committed.unwrap_or_default())
 }
 
-const ADVICE: &str = "Follow deploy/runbooks/damaged-data.md.";
+const ADVICE: &str = "Follow docs/runbooks/damaged-data.md.";

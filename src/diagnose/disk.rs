@@ -54,7 +54,7 @@ fn free_space(directory: &Path) -> Check {
     let files = found.f_favail;
     let text = format!("{mebibytes} MiB and {files} inodes are free.");
     let advice = "Free some space or use a larger disk. Below a reserve of about 320 MiB, writes \
-                  fail with status 507 while reads continue (deploy/runbooks/disk-full.md).";
+                  fail with status 507 while reads continue (docs/runbooks/disk-full.md).";
     // Some file systems count no files.
     if mebibytes < RESERVE_MEBIBYTES || (found.f_files > 0 && files < FILES_MIN) {
         Check::fail(NAME, &text, advice)

@@ -144,7 +144,7 @@ fn clock(health: &Value) -> Option<Check> {
     let text = format!("The node's clock is {apart} s {side}.");
     let advice = "Synchronize both machines with a time server (chrony, systemd-timesyncd). \
                   Tokens, leases and certificates expire by the clock \
-                  (deploy/runbooks/clock-skew.md).";
+                  (docs/runbooks/clock-skew.md).";
     let error = health.get("clock_skew_ms").and_then(Value::as_u64).unwrap_or_default() / 1000;
     if error > 0 && apart < MUCH_SKEW_SECONDS {
         let text = format!("{text} It differs from its cluster's time by {error} s.");

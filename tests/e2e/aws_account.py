@@ -26,7 +26,7 @@ def policy(*actions: str, **more: Any) -> str:
     return json.dumps({"Version": "2012-10-17", "Statement": [statement]})
 
 
-# The actions that `docs/aws-secrets.md` asks for. Every engine in these tests has only these.
+# The actions that `docs/secrets/aws.md` asks for. Every engine in these tests has only these.
 ENGINE_POLICY = policy(
     *(f"iam:{name}" for name in ("GetUser", "ListAccessKeys", "CreateAccessKey", "DeleteAccessKey")),
     "iam:GetAccessKeyLastUsed",

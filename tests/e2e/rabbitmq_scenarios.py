@@ -164,6 +164,6 @@ class Scenarios:
 
     def test_the_example_of_the_manual(self) -> None:
         before, replace = self.users(""), {"ADMIN_PASSWORD": ADMINISTRATOR[1]}
-        output = run_example(self.server, "rabbitmq.md", "Example", self.fresh(), replace=replace)
+        output = run_example(self.server, "secrets/rabbitmq.md", "Example", self.fresh(), replace=replace)
         self.assertRegex(output, r"username +root-[0-9a-f-]{36}")
         self.assertLessEqual(set(self.users("")), set(before))

@@ -364,7 +364,7 @@ class Protocol(OneServer):
             "certbot certonly": f"certbot certonly {' '.join(CERTBOT)}",
             "www.example.com": name,
         }
-        run_example(self.server, "acme.md", "Set-up", folder, replace=replace)
+        run_example(self.server, "secrets/acme.md", "Set-up", folder, replace=replace)
         self.assertEqual(names_in(certificate_in(f"{folder}/live/{name}/cert.pem")), [name])
 
 

@@ -9,7 +9,7 @@ import harness
 import manual
 from harness import DevCase, wait_for
 
-PAGE = "applications.md"
+PAGE = "applications/README.md"
 LOGIN = """auto_auth {
   method "token_file" { config = { token_file_path = "token" } }
   sink "file" { config = { path = "sink", mode = 400 } }

@@ -137,7 +137,7 @@ class Crls(CloudCase):
             ("Creating and comparing CAs", "pki_int/issuer/second"),
             ("Health checks", "ca_validity_period"),
         ]:
-            self.assertIn(expected, run_example(self.server, "pki.md", heading, folder), heading)
+            self.assertIn(expected, run_example(self.server, "secrets/pki.md", heading, folder), heading)
 
     def test_terraform_configures_delta_crls(self):
         backend = {"backend": "${vault_mount.it.path}"}

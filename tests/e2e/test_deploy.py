@@ -242,7 +242,7 @@ class Files(Case):
             for name, root in (("State", "/var/lib"), ("Logs", "/var/log"), ("Runtime", "/run"))
             for name in [f"{name}Directory"]
         ]
-        text = "".join((harness.ROOT / f"docs/{name}.md").read_text() for name in ("production", "audit"))
+        text = "".join((harness.ROOT / f"docs/{name}.md").read_text() for name in ("operations/README", "operations/audit"))
         written = re.findall(r'(?m)^\s*(?:path|log_file|pid_file|file_path)\s+= "(/[^"]+)"', text)
         self.assertGreater(len(written), 3)
         for path in written:
@@ -287,7 +287,7 @@ class Files(Case):
             self.assertEqual(joined, others)
             # Else what a proxy sends again takes effect twice.
             self.assertRegex(text, r"(?m)^  x_strongroom_request_id_authorized_addrs = \[")
-        self.assertIn("x_strongroom_request_id_authorized_addrs", (harness.ROOT / "docs/production.md").read_text())
+        self.assertIn("x_strongroom_request_id_authorized_addrs", (harness.ROOT / "docs/operations/README.md").read_text())
 
 
 class Silent:

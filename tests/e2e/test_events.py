@@ -218,9 +218,9 @@ class Journeys(DevCase):
         subscribe(self, self.server, headers={"Origin": self.server.address})
 
     def test_the_example_of_the_manual_works_with_both_commands(self):
-        run_example(self.server, "events.md", "What a token needs", self.folder)
+        run_example(self.server, "applications/events.md", "What a token needs", self.folder)
         token = ok(self.server.write("auth/token/create", {"policies": ["myapp"]})).json()["auth"]["client_token"]
-        self.assertEqual(example("events.md", "Subscribing").strip(), "strongroom events subscribe 'kv*'")
+        self.assertEqual(example("applications/events.md", "Subscribing").strip(), "strongroom events subscribe 'kv*'")
         both = [
             command(self, binary, self.server, "kv*", token=token) for binary in (harness.STRONGROOM, program("vault"))
         ]

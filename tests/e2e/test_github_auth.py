@@ -205,5 +205,5 @@ class GitHubAuth(ProviderCase):
         self.addCleanup(self.server.delete, "sys/auth/github")
         folder = self.fresh()
         pathlib.Path(folder, "github-token").write_text(f"{self.ann.token}\n")
-        run_example(self.server, "github-auth.md", "Set-up", folder)
-        self.assertIn('["default" "ops" "staff"]', run_example(self.server, "github-auth.md", "Logging in", folder))
+        run_example(self.server, "auth/github.md", "Set-up", folder)
+        self.assertIn('["default" "ops" "staff"]', run_example(self.server, "auth/github.md", "Logging in", folder))

@@ -411,7 +411,7 @@ class Clients(SlapdCase):
             "uid=strongroom": "uid=service",
             "username=alice": f"username=alice password={PASSWORD}",
         }
-        self.assertIn("developer", run_example(self.server, "ldap-auth.md", "Set-up", folder, replace=replace))
+        self.assertIn("developer", run_example(self.server, "auth/ldap.md", "Set-up", folder, replace=replace))
         self.assertFalse(self.slapd.can_bind(*self.account.values()))
 
     def test_no_password_reaches_the_audit_log_or_a_token_lookup(self):

@@ -22,7 +22,7 @@ from oracles import Vault
 from requests_of_ldap_secrets import CREATION, DELETION, LDIF, USER
 
 NUMBERS = itertools.count()
-PAGE = "ldap-secrets.md"
+PAGE = "secrets/ldap.md"
 
 # The directory refuses a password that is short, or that the account has had before.
 PASSWORD_RULES = f"""\

@@ -77,7 +77,7 @@ class Clients(CloudCase):
 
     def test_the_example_of_the_manual(self):
         server = self.start_dev()
-        self.assertRegex(run_example(server, "login-mfa.md", "Example", self.fresh()), r"\ntoken +hvs\.")
+        self.assertRegex(run_example(server, "auth/login-mfa.md", "Example", self.fresh()), r"\ntoken +hvs\.")
 
     def test_hvac_configures_it_and_logs_in_with_both_flows(self):
         user = User(self.server, has_secret=False)

@@ -24,7 +24,7 @@ class Guide(Case):
         env = {"OLD_ADDR": source.address, "PATH": f"{pathlib.Path(source.program).parent}:{os.environ['PATH']}"}
 
         def follow(heading):
-            return manual.run_example(node, "migration.md", heading, source.folder, env=env)
+            return manual.run_example(node, "migration/README.md", heading, source.folder, env=env)
 
         self.assertIn("The servers agree.", follow("Rehearse"))
         follow("Cut over")

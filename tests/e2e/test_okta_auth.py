@@ -239,7 +239,7 @@ class OktaAuth(ProviderCase):
         pathlib.Path(folder, "okta-api-token").write_text(f"{self.okta.api_token}\r\n")
         pathlib.Path(folder, "password").write_text(PASSWORD)
         self.ann.factors = [Factor("push"), Factor(TOTP, "GOOGLE", "123456")]
-        run_example(self.server, "okta-auth.md", "Set-up", folder)
-        output = run_example(self.server, "okta-auth.md", "Logging in", folder)
+        run_example(self.server, "auth/okta.md", "Set-up", folder)
+        output = run_example(self.server, "auth/okta.md", "Logging in", folder)
         self.assertIn('["default" "dev" "ops" "pager"]', output)
         self.assertEqual(self.ann.pushes, 1)

@@ -369,7 +369,7 @@ class Proxy(Observing):
         folder, port = pathlib.Path(self.folder, "manual"), harness.free_port()
         folder.mkdir()
         replace = {"127.0.0.1:8100": f"127.0.0.1:{port}"}
-        output = manual.run_example(self.server, "proxy.md", "Example", folder, replace=replace)
+        output = manual.run_example(self.server, "applications/proxy.md", "Example", folder, replace=replace)
         self.assertEqual(re.findall(r"X-Cache: (\w+)", output), ["MISS", "HIT"])
 
 

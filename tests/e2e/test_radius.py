@@ -83,7 +83,7 @@ class Radius(CloudCase):
         replace = {"radius.example.com": "localhost", "1812": str(self.radius.port)}
         replace["username=ann"] = "username=ann password=pw"
         self.assertIn(
-            '["admin" "default"]', run_example(self.server, "radius-auth.md", "Set up", folder, replace=replace)
+            '["admin" "default"]', run_example(self.server, "auth/radius.md", "Set up", folder, replace=replace)
         )
 
     def test_hvac_and_the_vault_cli_configure_and_use_it(self):

@@ -95,7 +95,7 @@ class Files(DevRenderCase):
                 self.assertIn(cause, agent.output())
 
     def test_the_example_of_the_manual(self):
-        output = run_example(self.server, "agent-templates.md", "Example", self.home)
+        output = run_example(self.server, "applications/agent-templates.md", "Example", self.home)
         self.assertTrue(output.endswith("reloading\npassword = example\n"), output)
 
     def test_a_program_is_restarted_with_its_new_variable_and_gives_its_status(self):

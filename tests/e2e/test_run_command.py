@@ -132,7 +132,7 @@ class Run(DevRenderCase):
         self.expect(self.server.read("auth/token/lookup-self", token=token), 403)
 
     def test_the_example_of_the_manual(self):
-        output = run_example(self.server, "run.md", "Example", self.home)
+        output = run_example(self.server, "applications/run.md", "Example", self.home)
         self.assertTrue(output.endswith("k-123 eu\neu\nk-123\nk-123 https://eu.example.com\n"), output)
 
     def test_timed_a_lease_and_the_token_outlive_their_ttl_and_the_lease_is_revoked(self):

@@ -1,4 +1,4 @@
-"""The pages of `deploy/runbooks`, followed to the letter on three real nodes.
+"""The pages of `docs/runbooks`, followed to the letter on three real nodes.
 
 Each test causes the page's incident, follows the page, and then checks through the API, not through
 the page's own checks, that the reader has what they came for.
@@ -22,7 +22,7 @@ from deployed import DEPLOY, replaced
 from harness import Case, Client, clean_env, wait_for
 from webhook_receiver import Receiver
 
-RUNBOOKS = DEPLOY / "runbooks"
+RUNBOOKS = harness.ROOT / "docs/runbooks"
 BLOCK = re.compile(r"^```(\w*)\n(.*?)^```$", re.MULTILINE | re.DOTALL)
 
 
@@ -330,7 +330,7 @@ class Followed(Case):
         arguments = [harness.STRONGROOM, "server", f"-config={config}"]
         refused = harness.Process(arguments, node.folder, "refused", clean_env(node.folder))
         self.addCleanup(refused.kill)
-        refused.wait_for_output("deploy/runbooks/damaged-data.md")
+        refused.wait_for_output("docs/runbooks/damaged-data.md")
         self.assertEqual(refused.popen.wait(harness.STOP_SECONDS_MAX), 1)
         reader = Reader(self, "damaged-data", CONFIG=str(config), DATA=str(data), DAMAGED_NODE_ID="n3")
         self.assertIn(f"`{file}` is damaged", reader.until("## The other nodes have a quorum"))
@@ -349,7 +349,7 @@ class Followed(Case):
         node = self.cluster.nodes[2]
         node.stop()
         shutil.rmtree(node.folder / "data/log")
-        node.start().process.wait_for_output("deploy/runbooks/lost-log.md")
+        node.start().process.wait_for_output("docs/runbooks/lost-log.md")
         node.process.wait_for_output("this node has caught up")
         node.unseal()
         Reader(self, "lost-log").finish()
@@ -366,7 +366,7 @@ class Followed(Case):
         arguments = [harness.STRONGROOM, "server", f"-config={node.folder}/node.hcl"]
         refused = harness.Process(arguments, node.folder, "copy", clean_env(node.folder))
         self.addCleanup(refused.kill)
-        refused.wait_for_output("deploy/runbooks/copied-data-directory.md")
+        refused.wait_for_output("docs/runbooks/copied-data-directory.md")
         self.assertEqual(refused.popen.wait(harness.STOP_SECONDS_MAX), 1)
         reader = Reader(self, "copied-data-directory")
         reader.until("## Fix")

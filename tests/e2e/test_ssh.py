@@ -151,13 +151,13 @@ class WithOpenSsh(SshCase):
         options = " ".join([*self.sshd.options(), f"-oUserKnownHostsFile={self.home}/known_hosts"])
         replace = {"/etc/ssh/trusted-user-ca.pub": str(self.sshd.trusted), "deploy": USER}
         replace |= {"web.example.com": f"127.0.0.1 {options}", "~/.ssh": f"{self.home}/.ssh"}
-        output = run_example(self.server, "ssh.md", "User certificates", self.home, replace=replace)
+        output = run_example(self.server, "secrets/ssh.md", "User certificates", self.home, replace=replace)
         self.assertEqual(output.splitlines()[-2:], [USER, USER])
         replace = {"/etc/ssh/ssh_host_ed25519_key": str(self.sshd.folder / "host"), "~/.ssh": f"{self.home}/.ssh"}
-        run_example(self.server, "ssh.md", "Host certificates", self.home, replace=replace)
+        run_example(self.server, "secrets/ssh.md", "Host certificates", self.home, replace=replace)
         self.assertEqual(certificate(self.sshd.host_certificate.read_text()).valid_principals, [b"web.example.com"])
         self.assertIn("@cert-authority *.example.com ssh-ed25519 ", (self.home / ".ssh/known_hosts").read_text())
-        self.assertRegex(run_example(self.server, "ssh.md", "One-time passwords", self.home), r"username +deploy")
+        self.assertRegex(run_example(self.server, "secrets/ssh.md", "One-time passwords", self.home), r"username +deploy")
 
     def test_names_that_people_choose_add_no_principals(self):
         self.expect(self.server.write(f"sys/auth/{self.mount}", {"type": "approle"}), 204)

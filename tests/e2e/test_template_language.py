@@ -228,7 +228,7 @@ class TemplateLanguage(harness.DevCase):
 
 class Manual(harness.DevCase):
     def test_example_renders_what_the_page_shows(self):
-        output = manual.run_example(self.server, "template-language.md", "Example", self.folder)
-        page = (harness.ROOT / "docs/template-language.md").read_text()
+        output = manual.run_example(self.server, "applications/template-language.md", "Example", self.folder)
+        page = (harness.ROOT / "docs/applications/template-language.md").read_text()
         shown = re.search(r"```text\n(.*?)```", page, re.DOTALL)[1]
         self.assertTrue(output.endswith(shown), output)

@@ -116,7 +116,7 @@ class WithVault(Exchange, harness.DevCase):
     more_types = []
 
     def test_the_example_in_the_manual_works(self):
-        run_example(self.server, "transit-backup.md", "Example", self.folder)
+        run_example(self.server, "secrets/transit-backup.md", "Example", self.folder)
         self.assertEqual(self.ours.list("transit/keys"), ["orders", "orders-copy"])
 
     def test_a_type_that_vault_lacks_is_backed_up_for_openbao(self):

@@ -71,6 +71,6 @@ class Import(CloudCase):
 
     def test_the_example_of_the_manual_imports_keys(self):
         server, replace = self.servers[0], {"strongroom secrets enable transit\n": ""}
-        run_example(server, "transit-import.md", "Example", self.fresh(), replace=replace)
+        run_example(server, "secrets/transit-import.md", "Example", self.fresh(), replace=replace)
         self.assertEqual(server.read("transit/keys/orders").data()["latest_version"], 2)
         self.assertEqual(server.read("transit/keys/releases").data()["type"], "ecdsa-p256")

@@ -67,7 +67,7 @@ class Webhooks(DevCase):
         self.addCleanup(self.server.delete, hook)
         self.put("secret/data/other", VALUE)
         replace = {"https://hooks.example.com": receiver.url}
-        printed = manual.run_example(self.server, "webhooks.md", "Example", self.folder, replace=replace)
+        printed = manual.run_example(self.server, "applications/webhooks.md", "Example", self.folder, replace=replace)
         secret = re.search(r"whsec_[\w+/]{43}=", printed)[0]
         self.put("secret/data/other", VALUE)
         self.expect(self.server.delete("secret/data/app/database"), 204)

@@ -530,7 +530,7 @@ fn lockout_is_set_for_all_or_for_a_kind_of_method() {
 /// Run with `STRONGROOM_WRITE_DOCS=1` to write the file anew.
 #[test]
 fn documentation_of_the_keys_is_current() {
-    let path = root().join("deploy/config/KEYS.md");
+    let path = root().join("docs/reference/configuration.md");
     let text = format!("# Keys of the server's configuration\n\n{}", config::markdown());
     if std::env::var_os("STRONGROOM_WRITE_DOCS").is_some() {
         fs::write(&path, &text).unwrap();

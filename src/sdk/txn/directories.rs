@@ -204,7 +204,7 @@ impl Txn {
 /// Every request lists several directories that are nearly always empty.
 static EMPTY: LazyLock<Arc<Listing>> = LazyLock::new(|| Arc::new(Listing::empty()));
 
-const DAMAGED: &str = "a directory holds a damaged record (deploy/runbooks/damaged-data.md)";
+const DAMAGED: &str = "a directory holds a damaged record (docs/runbooks/damaged-data.md)";
 
 /// Separates a label from its record's name.
 const AFTER_LABEL: &str = "\0";

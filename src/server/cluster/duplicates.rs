@@ -53,7 +53,7 @@ impl Claim {
                 node = self.node,
                 address,
                 "a second process has the identity of the member at this address, and is refused \
-                 (deploy/runbooks/copied-data-directory.md)"
+                 (docs/runbooks/copied-data-directory.md)"
             );
         }
         is_refuted

@@ -258,4 +258,4 @@ const TICK: Duration = Duration::from_millis(100);
 /// Clocks that jump together do not all report it in the same heartbeat.
 const OUTVOTED_MIN: Duration = Duration::from_secs(2);
 
-const RUNBOOK: &str = "deploy/runbooks/clock-skew.md";
+const RUNBOOK: &str = "docs/runbooks/clock-skew.md";

@@ -43,7 +43,7 @@ impl DuplicateCheck {
         Some(format!(
             "this data directory belongs to the member {name:?}, but {evidence}. Two processes must \
              never share an identity: put this node's own data directory back, or start with an \
-             empty one and join (deploy/runbooks/copied-data-directory.md)"
+             empty one and join (docs/runbooks/copied-data-directory.md)"
         ))
     }
 }

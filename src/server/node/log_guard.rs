@@ -156,6 +156,6 @@ fn diverged(path: &Path, how: &str) -> String {
 /// Outside `log`, so that it outlives the loss of that directory.
 const MARK_FILE: &str = "node/log-high-water";
 const DIVERGED_FILE: &str = "node/diverged";
-const RUNBOOK: &str = "deploy/runbooks/lost-log.md";
+const RUNBOOK: &str = "docs/runbooks/lost-log.md";
 const PAUSE: Duration = Duration::from_millis(250);
 const REPEAT: Duration = Duration::from_secs(60);

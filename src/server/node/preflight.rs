@@ -29,7 +29,7 @@ pub fn check_layout(path: &Path) -> Result<(), StartError> {
             "`{}` belongs to Vault or OpenBao, and nothing was written: convert the data with \
              `strongroom operator migrate convert -config=FILE -out=strongroom.snap`, where FILE \
              is this configuration; then set `path` to an empty directory, and restore the \
-             snapshot; see docs/migration.md",
+             snapshot; see docs/migration/README.md",
             file.display()
         )
         .into());

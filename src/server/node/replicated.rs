@@ -482,7 +482,7 @@ fn remedy(error: &std::io::Error) -> &'static str {
             "this process must be able to write there"
         }
         ErrorKind::StorageFull | ErrorKind::QuotaExceeded => "free up space on its disk",
-        _ => "check the file and its disk (deploy/runbooks/damaged-data.md)",
+        _ => "check the file and its disk (docs/runbooks/damaged-data.md)",
     }
 }
 

@@ -68,7 +68,7 @@ pub(super) async fn salvage(
     tracing::warn!(
         missing_records = missing,
         "the snapshot leaves out damaged records, because no peer can repair them \
-         (deploy/runbooks/damaged-data.md)"
+         (docs/runbooks/damaged-data.md)"
     );
     Ok(Exported { file, missing_records: Some(missing) })
 }
@@ -132,7 +132,7 @@ impl io::Write for Chunks {
     }
 }
 
-pub(super) const DAMAGED: &str = "this node's state is damaged and may still be repaired: ask another node for the snapshot, or try again (deploy/runbooks/damaged-data.md)";
+pub(super) const DAMAGED: &str = "this node's state is damaged and may still be repaired: ask another node for the snapshot, or try again (docs/runbooks/damaged-data.md)";
 
 const CATCH_UP: Duration = Duration::from_secs(10);
 

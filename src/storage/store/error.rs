@@ -15,7 +15,7 @@ pub enum Error {
     #[error("`{}` is damaged at byte {offset}: {what}; {DAMAGE_REMEDY}", path.display())]
     Corrupt { path: PathBuf, offset: u64, what: String },
     /// A row of the state fails its checksum, or the state differs from the other replicas.
-    #[error("{what} (deploy/runbooks/damaged-data.md)")]
+    #[error("{what} (docs/runbooks/damaged-data.md)")]
     Damaged { what: String, awaits_repair: bool },
     /// The state lacks entries that the log cannot replay any more.
     #[error(
@@ -73,4 +73,4 @@ impl Error {
 /// What an operator does about a damaged file in the data directory.
 pub const DAMAGE_REMEDY: &str = "the file was left as it is: move the data directory aside, then \
                                  let this node join its cluster again or restore a snapshot \
-                                 (deploy/runbooks/damaged-data.md)";
+                                 (docs/runbooks/damaged-data.md)";

@@ -58,7 +58,7 @@ async fn compare(node: &Node) {
         Verdict::Disputed { index } if !was_disputed => tracing::error!(
             index,
             "this node's state differs from another replica's, and no majority says which is \
-             right: it sends no state to other nodes (deploy/runbooks/damaged-data.md)"
+             right: it sends no state to other nodes (docs/runbooks/damaged-data.md)"
         ),
         Verdict::Agreed if was_disputed => tracing::info!("no replica disputes this node's state"),
         Verdict::Disputed { .. } | Verdict::Agreed => {}

@@ -46,7 +46,7 @@ pub(super) async fn run(node: Arc<Node>) {
         };
         tracing::error!(
             "{damage}; this node sends no snapshots, and will replace its state from a \
-             peer (deploy/runbooks/damaged-data.md)"
+             peer (docs/runbooks/damaged-data.md)"
         );
         node.flags().is_damaged.store(true, SeqCst);
         node.flags().is_disputed.store(false, SeqCst);
