@@ -145,7 +145,9 @@ impl Request {
         &self.method
     }
 
-    pub(super) fn path(&self) -> &str {
+    /// Returns the path below `/v1/`.
+    #[must_use]
+    pub fn path(&self) -> &str {
         &self.path
     }
 

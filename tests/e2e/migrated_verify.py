@@ -12,6 +12,7 @@ class Area:
         for name in ("changed", "removed", "a dir/kept?"):
             cls.old.write(f"verified/data/{name}".replace(" ", "%20").replace("?", "%3F"), data={"key": "s3cret"})
         cls.old.mount("verified-1", "kv")
+        cls.old.mount("verified-ssh", "ssh")
         cls.old.write("verified-1/changed", key="s3cret")
         cls.old.write("sys/policies/acl/verified", policy='path "a" { capabilities = ["read"] }')
 
@@ -31,6 +32,10 @@ class Area:
         unexpected = [one for one in result["differences"] if not any(name in one["path"] for name in dropped)]
         self.assertEqual(unexpected, [])
         self.assertGreater(result["compared"], 10)
+
+    def test_verify_lists_what_the_source_refuses_to_show(self) -> None:
+        skipped = {one["path"]: one["reason"] for one in self.untouched.json()["skipped"]}
+        self.assertRegex(skipped["verified-ssh/config/ca"], "^the source answered 400: keys haven't been configured")
 
     def test_verify_names_each_difference_and_shows_no_value(self) -> None:
         self.new.write("verified/destroy/changed", versions=[1])

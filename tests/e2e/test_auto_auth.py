@@ -166,7 +166,9 @@ class Ours(Journeys, AgentCase):
         cls.server = cls.start_dev()
 
     def test_the_example_of_the_manual_runs(self):
-        self.assertEqual(run_example(self.server, "applications/agent.md", "Example", self.home).splitlines()[-1], "example")
+        self.assertEqual(
+            run_example(self.server, "applications/agent.md", "Example", self.home).splitlines()[-1], "example"
+        )
 
     def test_the_process_tells_systemd_reloads_and_cleans_up(self):
         manager = socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM)

@@ -157,7 +157,9 @@ class WithOpenSsh(SshCase):
         run_example(self.server, "secrets/ssh.md", "Host certificates", self.home, replace=replace)
         self.assertEqual(certificate(self.sshd.host_certificate.read_text()).valid_principals, [b"web.example.com"])
         self.assertIn("@cert-authority *.example.com ssh-ed25519 ", (self.home / ".ssh/known_hosts").read_text())
-        self.assertRegex(run_example(self.server, "secrets/ssh.md", "One-time passwords", self.home), r"username +deploy")
+        self.assertRegex(
+            run_example(self.server, "secrets/ssh.md", "One-time passwords", self.home), r"username +deploy"
+        )
 
     def test_names_that_people_choose_add_no_principals(self):
         self.expect(self.server.write(f"sys/auth/{self.mount}", {"type": "approle"}), 204)

@@ -5,6 +5,7 @@ mod difference;
 mod servers;
 mod task;
 
+use std::collections::BTreeMap;
 use std::path::PathBuf;
 use std::time::Duration;
 
@@ -33,6 +34,8 @@ use crate::session::Session;
 /// root token from before the snapshot is.
 ///
 /// The exit code is 0 if the servers agree, and 2 if they differ or something could not be compared.
+/// A path that the source refuses with status 400 or 405, as it does for a configuration that was
+/// never written, is listed as skipped and does not change the exit code.
 #[derive(clap::Args)]
 #[command(after_help = examples(&["operator migrate verify -source=https://vault.example.com:8200"]))]
 pub(crate) struct Args {
@@ -54,7 +57,7 @@ pub(crate) async fn run(session: &mut Session<'_, '_>, args: &Args) -> Result<()
     session.refuse_raw()?;
     let new = session.global.client(session.env)?;
     let is_root = new.config().namespace.is_none();
-    let servers = Servers { source: source(session, args)?, new };
+    let servers = Servers::new(source(session, args)?, new);
     check_servers(session, &servers).await?;
     let mut waiting: Vec<Task> = Task::all("", checks::NAMESPACE).collect();
     waiting.extend(Task::all("", if is_root { checks::ROOT } else { &[] }));
@@ -75,7 +78,8 @@ pub(crate) async fn run(session: &mut Session<'_, '_>, args: &Args) -> Result<()
         }
     }
     differences.sort();
-    report(session, compared, &differences)?;
+    drop(running);
+    report(session, compared, &differences, &servers.into_skipped())?;
     if differences.is_empty() { Ok(()) } else { Err(Failure::silent(REMOTE)) }
 }
 
@@ -131,11 +135,18 @@ fn report(
     session: &mut Session<'_, '_>,
     compared: u64,
     differences: &[(String, String)],
+    skipped: &BTreeMap<String, String>,
 ) -> Result<(), Failure> {
     if session.format != Format::Table {
         let each = differences.iter().map(|(path, how)| json!({ "path": path, "difference": how }));
         let differences: Vec<Value> = each.collect();
-        return session.print_value(&json!({ "compared": compared, "differences": differences }));
+        let each = skipped.iter().map(|(path, why)| json!({ "path": path, "reason": why }));
+        let skipped: Vec<Value> = each.collect();
+        let all = json!({ "compared": compared, "differences": differences, "skipped": skipped });
+        return session.print_value(&all);
+    }
+    for (path, why) in skipped {
+        session.io.print(&format!("{path}: skipped, because {why}"))?;
     }
     for (path, how) in differences {
         session.io.print(&format!("{path}: {how}"))?;
