@@ -22,10 +22,13 @@ def pytest_configure() -> None:
 def pytest_collection_modifyitems(config: pytest.Config, items: list[pytest.Item]) -> None:
     words = config.getoption("word") or [""]
     rules = slow.rules() if config.getoption("quick") else []
+    names = {item: slow.name(item.path.stem, item.name) for item in items}
+    # A test's full name selects that test alone, even if other names contain it.
+    parts = set(words) - set(names.values())
 
     def is_selected(item: pytest.Item) -> bool:
-        name = slow.name(item.path.stem, item.name)
-        return any(word in name for word in words) and not slow.is_slow(name, rules)
+        name = names[item]
+        return (name in words or any(part in name for part in parts)) and not slow.is_slow(name, rules)
 
     items[:] = filter(is_selected, items)
 
