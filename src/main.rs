@@ -38,5 +38,5 @@ fn main() -> ExitCode {
         Local::Diagnose(args) => diagnose::run(&args, &env, io),
         Local::Migrate(args) => convert::run(&args, io),
     };
-    cli::run(arguments.collect(), &env, &mut io, local).into()
+    cli::run(arguments.collect(), &strongroom::build_date(), &env, &mut io, local).into()
 }

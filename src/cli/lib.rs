@@ -92,9 +92,11 @@ pub use table::with_header as table_with_header;
 
 /// Runs one command and returns the process's exit code.
 ///
-/// `arguments` starts with the binary's name. `local` runs the commands that need server code.
+/// `arguments` starts with the binary's name, and `version` prints `build_date`. `local` runs the
+/// commands that need server code.
 pub fn run(
     arguments: Vec<String>,
+    build_date: &str,
     env: &Env,
     io: &mut Io<'_>,
     local: impl FnOnce(Local, &mut Io<'_>) -> Result<(), Failure>,
@@ -109,8 +111,8 @@ pub fn run(
         drop(io.output.flush());
         return 0;
     }
-    let result = parse(arguments, &program, env, io).and_then(|parsed| match parsed {
-        Some(parsed) => dispatch(parsed, &program, env, io, local),
+    let result = parse(arguments, &program, build_date, env, io).and_then(|parsed| match parsed {
+        Some(parsed) => dispatch(parsed, &program, build_date, env, io, local),
         None => Ok(()),
     });
     let flushed = io.output.flush().map_err(Failure::from);
@@ -221,6 +223,7 @@ fn program_name(arguments: &[String]) -> String {
 fn parse(
     arguments: Vec<String>,
     program: &str,
+    build_date: &str,
     env: &Env,
     io: &mut Io<'_>,
 ) -> Result<Option<CommandLine>, Failure> {
@@ -237,7 +240,7 @@ fn parse(
         _ => {}
     }
     if matches!(arguments.get(1).map(String::as_str), Some("--v" | "--version")) {
-        io.print(&version::line())?;
+        io.print(&version::line(program, build_date))?;
         return Ok(None);
     }
     let detail = Detail::take_from(&mut arguments);
@@ -267,6 +270,7 @@ fn parse(
 fn dispatch(
     line: CommandLine,
     program: &str,
+    build_date: &str,
     env: &Env,
     io: &mut Io<'_>,
     local: impl FnOnce(Local, &mut Io<'_>) -> Result<(), Failure>,
@@ -284,19 +288,23 @@ fn dispatch(
             return local(Local::Diagnose(args), io);
         }
         Command::Operator(operator::Command::Migrate(migrate::Command::Plan(source))) => {
-            let args =
-                MigrateArgs::new(source, None, &Session::new(io, env, &line.global, program)?)?;
+            let args = MigrateArgs::new(
+                source,
+                None,
+                &Session::new(io, env, &line.global, program, build_date)?,
+            )?;
             return local(Local::Migrate(args.into()), io);
         }
         Command::Operator(operator::Command::Migrate(migrate::Command::Convert(args))) => {
-            let args = args.into_args(&Session::new(io, env, &line.global, program)?)?;
+            let args =
+                args.into_args(&Session::new(io, env, &line.global, program, build_date)?)?;
             return local(Local::Migrate(args.into()), io);
         }
         _ => {}
     }
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
     let is_curl = line.global.output_curl_string;
-    let result = Session::new(io, env, &line.global, program)
+    let result = Session::new(io, env, &line.global, program, build_date)
         .and_then(|mut session| runtime.block_on(run_command(line.command, &mut session)));
     match result {
         Err(Failure { outline: Some(outline), .. }) if is_curl => {

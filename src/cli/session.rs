@@ -20,6 +20,7 @@ pub(super) struct Session<'a, 'io> {
     pub(super) format: Format,
     /// What the program is called, for messages that name a command.
     pub(super) program: &'a str,
+    pub(super) build_date: &'a str,
     client: OnceLock<Arc<Client>>,
 }
 
@@ -29,9 +30,10 @@ impl<'a, 'io> Session<'a, 'io> {
         env: &'a Env,
         global: &'a GlobalFlags,
         program: &'a str,
+        build_date: &'a str,
     ) -> Result<Self, Failure> {
         let format = global.format(env)?;
-        Ok(Self { io, env, global, format, program, client: OnceLock::new() })
+        Ok(Self { io, env, global, format, program, build_date, client: OnceLock::new() })
     }
 
     /// Made on first use: a command that needs no server needs no valid address.

@@ -120,6 +120,10 @@ pub(super) fn rows(status: &Map<String, Value>) -> Vec<(String, String)> {
     if is("migration") {
         push("Seal Migration in Progress", "true".into());
     }
+    // The row's name avoids the word "Version", which scripts search for.
+    if let Some(own) = filled("strongroom_version") {
+        push("Server", format!("Strongroom v{own}"));
+    }
     push("Version", text("version"));
     if let Some(date) = filled("build_date").or_else(|| filled("commit_date")) {
         push("Build Date", date);

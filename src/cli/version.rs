@@ -2,6 +2,7 @@
 
 use serde_json::Value;
 use strongroom_client::Request;
+use strongroom_config::VAULT_VERSION;
 
 use super::failure::Failure;
 use super::format::Format;
@@ -19,13 +20,20 @@ pub(super) struct Args {}
 #[command(after_help = examples(&["version-history"]))]
 pub(super) struct HistoryArgs {}
 
-/// Tools read the first words of it; the rest says whose program it is.
-pub(super) fn line() -> String {
-    format!("Vault v{VAULT_VERSION} (Strongroom v{})", env!("CARGO_PKG_VERSION"))
+/// Returns Strongroom's version, the Vault version whose features it has, and the build date.
+///
+/// Scripts read the first two words of `vault version`, so under that name Vault's comes first.
+pub(super) fn line(program: &str, build_date: &str) -> String {
+    let own = env!("CARGO_PKG_VERSION");
+    if program.starts_with("vault") {
+        format!("Vault v{VAULT_VERSION} (Strongroom v{own}), built {build_date}")
+    } else {
+        format!("Strongroom v{own} (Vault v{VAULT_VERSION} API), built {build_date}")
+    }
 }
 
 pub(super) fn run(session: &mut Session<'_, '_>, _: &Args) -> Result<(), Failure> {
-    session.io.print(&line())
+    session.io.print(&line(session.program, session.build_date))
 }
 
 pub(super) async fn run_history(
@@ -52,6 +60,3 @@ pub(super) async fn run_history(
     }
     session.io.print(&table::with_header(&rows))
 }
-
-/// Tools ask for a version of Vault, and turn off what an older one could not do.
-const VAULT_VERSION: &str = "1.19.0";

@@ -59,7 +59,7 @@ use syntax::{Entry, Node, Value};
 pub use telemetry::Telemetry;
 pub use user_lockout::{UserLockout, UserLockouts};
 use value::ClusterEndpoint;
-pub use value::{Endpoint, ListenAddress, Scheme, Version};
+pub use value::{Endpoint, ListenAddress, Scheme, VAULT_VERSION, Version};
 
 /// A complete, validated configuration.
 #[derive(Debug)]

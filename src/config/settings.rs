@@ -13,7 +13,7 @@ use super::syntax::Value;
 use super::telemetry::Telemetry;
 use super::unsupported::{Unsupported, hint, refused};
 use super::user_lockout::UserLockouts;
-use super::value::{ClusterEndpoint, Endpoint, Size, Version, Words, choice};
+use super::value::{ClusterEndpoint, Endpoint, Size, VAULT_VERSION, Version, Words, choice};
 
 stanza! {
     /// The keys outside of any block.
@@ -83,7 +83,7 @@ stanza! {
         /// File to write the process ID to.
         pub pid_file: Option<PathBuf>,
         /// Vault version to report to clients, which use it to detect features.
-        pub reported_version: Version = "1.19.0",
+        pub reported_version: Version = VAULT_VERSION,
         /// Must be false, because there is no sys/raw.
         pub raw_storage_endpoint: bool = "false",
         /// If true, standbys forward every request. If false, they serve reads that are as current

@@ -370,7 +370,7 @@ macro_rules! stanza {
     (
         $(#[doc = $about:literal])*
         pub struct $name:ident in $stanza:literal {
-            $( $(#[doc = $help:literal])* $field_vis:vis $field:ident: $type:ty $(= $default:literal)?, )*
+            $( $(#[doc = $help:literal])* $field_vis:vis $field:ident: $type:ty $(= $default:expr)?, )*
         }
         unsupported { $( $other:ident: $rule:expr, )* }
     ) => {

@@ -18,7 +18,7 @@ use strongroom_base::duration::SignedDuration;
 use strongroom_base::network::Network;
 use strongroom_base::secret::Secret;
 use strongroom_providers::discovery::{Origin, Query};
-pub use version::Version;
+pub use version::{VAULT_VERSION, Version};
 
 use super::stanza::{Invalid, Reader, Scalar};
 use super::syntax::{Node, Value};

@@ -49,7 +49,7 @@ pub(super) async fn run(args: &ServerArgs, env: &Env, io: &mut Io<'_>) -> Result
         root_token: flag_or(&args.dev_root_token_id, "DEV_ROOT_TOKEN_ID").map(Secret::new),
         kv_v1: args.dev_kv_v1,
     };
-    let server = start_dev(&config, &REGISTRY, UI, dev)
+    let server = start_dev(&config, &REGISTRY, UI, &crate::build_date(), dev)
         .await
         .map_err(|error| Failure::local(error_chain(error.as_ref())))?;
     let _pid_file = config.settings.pid_file.as_deref().map(PidFile::write).transpose()?;

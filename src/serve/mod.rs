@@ -136,7 +136,7 @@ async fn start(config: &Config, notify: &Notify) -> Result<Running, Failure> {
         data_directory::wait_for(&raft.path, raft.path_wait, notify).await?;
     }
     notify.status("starting: reading the log");
-    server::start(config, &REGISTRY, UI)
+    server::start(config, &REGISTRY, UI, &crate::build_date())
         .await
         .map_err(|error| Failure::local(error_chain(error.as_ref())))
 }

@@ -35,7 +35,7 @@ use crate::membership::join_tokens::make_join_token;
 use crate::membership::joining::JoinClient;
 use crate::membership::members::Membership;
 use crate::node::consensus::Role;
-use crate::node::context::{BUILD_DATE, Identity, NodeContext, REMOVED};
+use crate::node::context::{Identity, NodeContext, REMOVED};
 use crate::node::leader_changes::LeaderChanges;
 use crate::node::quorum_loss::is_lost;
 use crate::node::replicated::url_of;
@@ -154,7 +154,7 @@ impl Control {
             progress,
             nonce,
             version: self.context.identity().version.clone(),
-            build_date: BUILD_DATE.into(),
+            build_date: self.context.identity().build_date.clone(),
             migration: matches!(mode, Some(UnsealMode::ToAutoUnseal | UnsealMode::ToShamir)),
             cluster_name: cluster.as_ref().map(|cluster| cluster.name.clone()),
             cluster_id: cluster.map(|cluster| cluster.id),

@@ -16,8 +16,6 @@ class FromVault(migration.Migrated):
         (files / "namespaces.tf").unlink()
         policies = files / "policies.tf"
         policies.write_text(re.sub(r'(?ms)^resource "vault_quota_lease_count".*?^}', "", policies.read_text()))
-        # As the guide says. The provider refuses fields in its state that are newer than the server's version.
-        cls.source.env["VAULT_REPORTED_VERSION"] = cls.source.read("sys/health").json()["version"]
         cls.tofu = OpenTofu(cls.source, cls.folder, files)
         # Vault with raft storage has refused mounts that were enabled at the same time.
         cls.tofu.run("apply", "-auto-approve", "-parallelism=1")

@@ -264,6 +264,8 @@ VOLATILE = [
     (r'request_id: "<uuid>"', "request_id: <uuid>"),
     # It looks for a `commit_date` instead.
     (r"Build Date +\S+\n", ""),
+    # Their client does not show our own version.
+    (r"Server +Strongroom v\S+\n", ""),
     # We do not claim to have deleted a policy that may never have existed.
     (r"(Deleted policy: \S+) \(if it existed\)", r"\1"),
     (r"OpenBao", "Vault"),

@@ -109,10 +109,11 @@ pub(super) async fn run(session: &mut Session<'_, '_>, args: &Args) -> Result<()
     let bundle = Bundle::new(args.output.clone(), &begun, args.compress)?;
     let shown = |key: &str| health.get(key).and_then(Value::as_str).unwrap_or_default().to_owned();
     let address = client.config().address.to_string();
+    let client_version = version::line(session.program, session.build_date);
     let head = json!({
         "version": INDEX_VERSION,
         "vault_address": address,
-        "client_version": version::line(),
+        "client_version": client_version,
         "server_version": shown("version"),
         "cluster_name": shown("cluster_name"),
         "timestamp": begun,
@@ -122,7 +123,7 @@ pub(super) async fn run(session: &mut Session<'_, '_>, args: &Args) -> Result<()
         "compress": args.compress,
         "targets": plan.targets,
     });
-    session.success(&announcement(&plan, &address, &bundle))?;
+    session.success(&announcement(&plan, &address, &client_version, &bundle))?;
     session.io.output.flush()?;
     let captures = gather(&client, &plan).await;
     for error in captures.errors() {
@@ -139,11 +140,11 @@ async fn health(client: &Client) -> Result<Value, Failure> {
     client.send(&request).await.and_then(|answer| answer.json()).map_err(failed)
 }
 
-fn announcement(plan: &Plan, address: &str, bundle: &Bundle) -> String {
+fn announcement(plan: &Plan, address: &str, client_version: &str, bundle: &Bundle) -> String {
     let seconds = |duration: Duration| format!("{}s", duration.as_secs());
     let rows = [
         ("Vault Address", address.to_owned()),
-        ("Client Version", version::line()),
+        ("Client Version", client_version.to_owned()),
         ("Duration", seconds(plan.duration)),
         ("Interval", seconds(plan.interval)),
         ("Metrics Interval", seconds(plan.metrics_interval)),

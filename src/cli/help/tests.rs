@@ -91,6 +91,6 @@ fn run(line: &str) -> (Result<Option<CommandLine>, Failure>, String) {
         is_output_terminal: false,
         is_input_terminal: false,
     };
-    let parsed = parse(arguments.collect(), "vault", &Env::default(), &mut io);
+    let parsed = parse(arguments.collect(), "vault", "", &Env::default(), &mut io);
     (parsed, String::from_utf8(output).unwrap())
 }

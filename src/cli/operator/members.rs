@@ -35,7 +35,7 @@ fn whole_seconds(text: &str) -> String {
     }
 }
 
-const COLUMNS: [(&str, &str); 7] = [
+const COLUMNS: [(&str, &str); 8] = [
     ("Host Name", "hostname"),
     ("API Address", "api_address"),
     ("Cluster Address", "cluster_address"),
@@ -43,4 +43,5 @@ const COLUMNS: [(&str, &str); 7] = [
     ("Version", "version"),
     ("Upgrade Version", "upgrade_version"),
     ("Last Echo", "last_echo"),
+    ("Strongroom Version", "strongroom_version"),
 ];

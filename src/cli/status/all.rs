@@ -172,8 +172,11 @@ impl NodeStatus {
 
     fn version(&self) -> String {
         let told = self.seal.get("version").map(go_text::text).unwrap_or_default();
-        match &self.metrics.version {
-            Some(program) => format!("{told} ({program})"),
+        // An older node gives its own version only in its metrics.
+        let own = self.seal.get("strongroom_version").and_then(Value::as_str);
+        match own.filter(|own| !own.is_empty()).or(self.metrics.version.as_deref()) {
+            Some(own) if told.is_empty() => own.to_owned(),
+            Some(own) => format!("{own} (Vault {told})"),
             None => told,
         }
     }

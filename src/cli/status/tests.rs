@@ -9,6 +9,7 @@ fn a_sealed_server_shows_its_progress() {
         "type": "shamir", "initialized": true, "sealed": true, "t": 2, "n": 3, "progress": 1,
         "nonce": "", "version": "1.19.0", "build_date": "2026-01-01T00:00:00Z",
         "migration": false, "recovery_seal": false, "storage_type": "raft",
+        "strongroom_version": "0.1.0",
     }));
     assert_eq!(
         table::of_pairs(&rows(&status)),
@@ -21,6 +22,7 @@ fn a_sealed_server_shows_its_progress() {
          Threshold          2\n\
          Unseal Progress    1/2\n\
          Unseal Nonce       n/a\n\
+         Server             Strongroom v0.1.0\n\
          Version            1.19.0\n\
          Build Date         2026-01-01T00:00:00Z\n\
          Storage Type       raft\n\

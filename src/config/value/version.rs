@@ -5,6 +5,10 @@ use std::fmt;
 use super::super::stanza::{Invalid, Reader, Scalar};
 use super::super::syntax::Value;
 
+/// The newest Vault version whose features Strongroom has. Clients choose features by it, and
+/// `tests/parity.tsv` is measured against it.
+pub const VAULT_VERSION: &str = "2.0.1";
+
 /// A semantic version (semver.org), such as `1.19.0` or `1.19.0+ent`. Clients parse it, and some
 /// stop working where they cannot.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -37,10 +41,9 @@ impl Version {
     }
 }
 
-/// The one that this program behaves like.
 impl Default for Version {
     fn default() -> Self {
-        Self("1.19.0".to_owned())
+        Self(VAULT_VERSION.to_owned())
     }
 }
 

@@ -26,7 +26,7 @@ use crate::leader::audit::declare;
 use crate::leader::external_effects::PauseLog;
 use crate::leader::timekeeper::is_expiry_paused;
 use crate::node::consensus::Role;
-use crate::node::context::BUILD_DATE;
+use crate::node::context::Identity;
 use crate::node::feature_level::raise_feature_level;
 
 /// Runs until dropped, at work only while this node is active.
@@ -130,8 +130,8 @@ impl LeaderSetup {
 
 /// Whether `sys/version-history` has this version.
 async fn note_version(control: &Control, pipeline: &Pipeline) -> bool {
-    let version = &control.context.identity().version;
-    let noted = pipeline.internal(|txn| sys::note_version(txn, version, BUILD_DATE)).await;
+    let Identity { version, build_date, .. } = control.context.identity();
+    let noted = pipeline.internal(|txn| sys::note_version(txn, version, build_date)).await;
     noted
         .inspect_err(|error| {
             tracing::warn!(error = error.case(), "cannot record the version history; will retry")

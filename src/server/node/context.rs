@@ -31,6 +31,8 @@ pub struct Identity {
     pub cluster_name: String,
     /// The Vault version that is reported to clients.
     pub version: String,
+    /// The date of this binary's build, in RFC 3339 format.
+    pub build_date: String,
     /// The nodes to join. This node refuses `sys/init` while one of them is initialized.
     pub retry_join: Vec<JoinSource>,
     /// Whether this node is configured to join with a token. If so, it refuses `sys/init`.
@@ -213,8 +215,5 @@ pub(crate) const REMOVED: &str = "this node was removed from its cluster: empty 
 
 /// The version of [`wire::Cluster`] that this binary writes.
 const CLUSTER_VERSION: u32 = 1;
-
-/// The build date in Vault's format. Builds are reproducible, so this is the release date.
-pub(crate) const BUILD_DATE: &str = "2026-11-24T00:00:00Z";
 
 const TRIES_MAX: usize = 16;

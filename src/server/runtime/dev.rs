@@ -36,9 +36,10 @@ pub async fn start_dev(
     config: &Config,
     registry: &'static Registry,
     ui: UiFiles,
+    build_date: &str,
     dev: Dev,
 ) -> Result<DevServer, Box<dyn std::error::Error + Send + Sync>> {
-    let (node, bound_listeners) = assemble(config, registry, ui).await?;
+    let (node, bound_listeners) = assemble(config, registry, ui, build_date).await?;
     let init = Init { secret_shares: 1, secret_threshold: 1, ..Init::default() };
     let made = node.control.initializer.initialise(init, dev.root_token).await?;
     let share =

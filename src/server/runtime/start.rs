@@ -47,8 +47,9 @@ pub async fn start(
     config: &Config,
     registry: &'static Registry,
     ui: UiFiles,
+    build_date: &str,
 ) -> Result<Running, StartError> {
-    let (node, bound_listeners) = assemble(config, registry, ui).await?;
+    let (node, bound_listeners) = assemble(config, registry, ui, build_date).await?;
     open(config, node, bound_listeners)
 }
 
@@ -57,6 +58,7 @@ pub(crate) async fn assemble(
     config: &Config,
     registry: &'static Registry,
     ui: UiFiles,
+    build_date: &str,
 ) -> Result<(Node, Listeners), StartError> {
     // First: who counts something asks for the process's counters once.
     let telemetry = telemetry(config);
@@ -83,6 +85,7 @@ pub(crate) async fn assemble(
         cluster_address,
         cluster_name: config.settings.cluster_name.clone().unwrap_or_default(),
         version: config.settings.reported_version.to_string(),
+        build_date: build_date.to_owned(),
         retry_join: targets,
         joins_by_token: token_file.is_some(),
         is_single_node: config.is_single_node,

@@ -345,8 +345,8 @@ fn wrong_words_exit_with_1_and_unknown_commands_with_127() {
         (&["kv", "put", "secret/a"], "exit 1\n--- stderr\nMust supply data\n"),
         (&["-h"], "exit 0\n"),
         (&["kv", "get", "-h"], "exit 0\nRead a secret\n"),
-        (&["-version"], "exit 0\nVault v1.19.0 (Strongroom v"),
-        (&["version"], "exit 0\nVault v1.19.0 (Strongroom v"),
+        (&["-version"], "exit 0\nVault v2.0.1 (Strongroom v"),
+        (&["version"], "exit 0\nVault v2.0.1 (Strongroom v"),
     ] {
         let seen = run(&server, home.path(), words, "");
         assert!(seen.starts_with(start), "{words:?}: {seen}");

@@ -61,16 +61,21 @@ fn run_as(
         is_input_terminal: reader == Reader::Person,
     };
     let arguments = std::iter::once("/usr/bin/vault").chain(words.iter().copied());
+    let arguments = arguments.map(str::to_owned).collect();
     let code =
-        strongroom_cli::run(arguments.map(str::to_owned).collect(), &env, &mut io, |args, io| {
-            match args {
+        strongroom_cli::run(
+            arguments,
+            "2026-01-01T00:00:00Z",
+            &env,
+            &mut io,
+            |args, io| match args {
                 Local::Server(args) => io.print(&format!("server {args:?}")),
                 Local::Diagnose(args) => io.print(&format!("diagnose {args:?}")),
                 Local::Migrate(_) => io.print("migrate"),
                 Local::Agent(_) => io.print("agent"),
                 Local::Proxy(_) => io.print("proxy"),
-            }
-        });
+            },
+        );
     let mut text = format!("exit {code}\n");
     text.push_str(&String::from_utf8(output).unwrap());
     if !errors.is_empty() {

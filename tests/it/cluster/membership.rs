@@ -352,6 +352,7 @@ async fn node_whose_program_is_too_old_for_what_its_cluster_writes_says_so() {
             &super::config(&folder, "a", ""),
             &strongroom::registry::REGISTRY,
             strongroom_server::http::UiFiles::default(),
+            "2026-01-01T00:00:00Z",
         )
         .await;
         told = started.err().expect("it starts").to_string();

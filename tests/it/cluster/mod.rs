@@ -51,6 +51,7 @@ impl Node {
                 &config,
                 &strongroom::registry::REGISTRY,
                 server::http::UiFiles::default(),
+                "2026-01-01T00:00:00Z",
             )
             .await
             .ok();

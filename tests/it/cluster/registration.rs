@@ -35,7 +35,7 @@ async fn pod_has_the_labels_of_vault_and_each_change_is_told() {
         .await;
         assert_eq!(
             (&labels["vault-perf-standby"], &labels["vault-version"]),
-            (&json!("false"), &json!("1.19.0"))
+            (&json!("false"), &json!(strongroom_config::VAULT_VERSION))
         );
     };
     told(["false", "true", "false"]).await;

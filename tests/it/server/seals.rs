@@ -106,6 +106,7 @@ fn node_of(seals: Seals, barrier: Arc<Barrier>, consensus: Arc<dyn Consensus>) -
         cluster_address: String::new(),
         cluster_name: String::new(),
         version: String::new(),
+        build_date: String::new(),
         retry_join: Vec::new(),
         joins_by_token: false,
         is_single_node: false,

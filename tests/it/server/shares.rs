@@ -18,6 +18,7 @@ fn health_is_told_while_shares_are_forgotten() {
         cluster_address: String::new(),
         cluster_name: String::new(),
         version: String::new(),
+        build_date: String::new(),
         retry_join: Vec::new(),
         joins_by_token: false,
         is_single_node: false,

@@ -167,6 +167,7 @@ pub(crate) fn node(consensus: Arc<dyn Consensus>) -> Node {
             cluster_address: String::new(),
             cluster_name: String::new(),
             version: String::new(),
+            build_date: String::new(),
             retry_join: Vec::new(),
             joins_by_token: false,
             is_single_node: false,
