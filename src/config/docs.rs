@@ -49,7 +49,7 @@ pub fn markdown() -> String {
     for stanza in stanzas {
         let inside = || keys.iter().filter(|key| key.stanza == stanza);
         let title = if stanza.is_empty() { "Top level".to_owned() } else { format!("`{stanza}`") };
-        push(&mut text, format_args!("### {title}\n\n"));
+        push(&mut text, format_args!("## {title}\n\n"));
         if inside().any(|key| key.unsupported.is_none()) {
             push(
                 &mut text,
@@ -106,7 +106,7 @@ fn variables(text: &mut String) {
         (Reads::Server, "Environment of the server"),
         (Reads::Client, "Environment of the command line"),
     ] {
-        push(text, format_args!("### {title}\n\n| Variable | Meaning |\n|---|---|\n"));
+        push(text, format_args!("## {title}\n\n| Variable | Meaning |\n|---|---|\n"));
         for variable in VARIABLES.iter().filter(|variable| variable.reads == reads) {
             push(text, format_args!("| `VAULT_{}` | {} |\n", variable.suffix, variable.help));
         }

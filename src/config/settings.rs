@@ -84,8 +84,6 @@ stanza! {
         pub pid_file: Option<PathBuf>,
         /// Vault version to report to clients, which use it to detect features.
         pub reported_version: Version = VAULT_VERSION,
-        /// Must be false, because there is no sys/raw.
-        pub raw_storage_endpoint: bool = "false",
         /// If true, standbys forward every request. If false, they serve reads that are as current
         /// as the active node's. If unset, they serve only large transit requests, and forward
         /// those too when an audit device is enabled.
@@ -108,6 +106,7 @@ stanza! {
         plugin: PLUGINS,
         plugin_auto_download: PLUGINS,
         plugin_auto_register: PLUGINS,
+        raw_storage_endpoint: refused("there is no sys/raw"),
         detect_deadlocks: GO_DEBUGGING,
         enable_post_unseal_trace: GO_DEBUGGING,
         post_unseal_trace_directory: GO_DEBUGGING,
@@ -193,9 +192,6 @@ impl Settings {
         let mut refuse = |key: &str, text: &str| {
             reader.problem(body.location_of(key), format!("`{key}` {text}"));
         };
-        if self.raw_storage_endpoint {
-            refuse("raw_storage_endpoint", "is not supported: there is no sys/raw");
-        }
         if self.disable_clustering && is_clustered {
             let text = "is not supported: a node with `storage \"raft\"` always opens its cluster \
                         port";

@@ -41,7 +41,8 @@ stanza! {
         pub ha_profile: HaProfile = "lan",
         /// Factor from 1 to 10 that scales the timeouts of `ha_profile`.
         pub performance_multiplier: u32 = "1",
-        /// Storage engine for the state on disk.
+        /// Storage engine for the state on disk. "sled" needs a build with the Cargo feature
+        /// `sled`, which the default build lacks.
         pub state_store: StateStore = "lmdb",
         /// Maximum size of one stored value. Larger writes are rejected.
         pub max_entry_size: Size = "1MiB",

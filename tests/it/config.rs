@@ -44,7 +44,7 @@ fn defaults_are_vaults() {
     assert_eq!((settings.log_level, settings.log_format), (LogLevel::Info, LogFormat::Standard));
     assert_eq!(settings.telemetry.prometheus_retention_time, Duration::from_hours(24));
     assert_eq!(settings.telemetry.metrics_prefix, "vault");
-    assert!(!settings.ui && !settings.raw_storage_endpoint && !settings.disable_mlock);
+    assert!(!settings.ui && !settings.disable_mlock);
     let tcp = tcp(&config, 0);
     assert_eq!(tcp.cluster_address().to_string(), "127.0.0.1:8201");
     assert_eq!(tcp.max_request_size.0, Some(33_554_432));
@@ -527,16 +527,28 @@ fn lockout_is_set_for_all_or_for_a_kind_of_method() {
     assert!(wrong.contains("`user_lockout` must be \"all\""), "{wrong}");
 }
 
-/// Run with `STRONGROOM_WRITE_DOCS=1` to write the file anew.
+const INTRODUCTION: &str = "\
+<!-- Generated from src/config by tests/it/config.rs. Do not edit. -->
+
+# Server configuration
+
+`strongroom server -config=PATH` reads Vault's configuration format, in HCL or JSON.
+`strongroom operator validate-config PATH` checks a file without starting a server.
+Each table lists the keys that work in one block. Below it are the keys of Vault and
+OpenBao that are refused or have no effect. Any other key causes a warning.
+
+";
+
 #[test]
 fn documentation_of_the_keys_is_current() {
     let path = root().join("docs/reference/configuration.md");
-    let text = format!("# Keys of the server's configuration\n\n{}", config::markdown());
+    let text = format!("{INTRODUCTION}{}", config::markdown());
     if std::env::var_os("STRONGROOM_WRITE_DOCS").is_some() {
         fs::write(&path, &text).unwrap();
     }
     let written = fs::read_to_string(&path).unwrap_or_default();
-    assert!(written == text, "{}: run this test with STRONGROOM_WRITE_DOCS=1", path.display());
+    let command = "STRONGROOM_WRITE_DOCS=1 cargo test --test it documentation_of_the_keys";
+    assert!(written == text, "{} is out of date: run `{command}`", path.display());
 }
 
 fn parse(text: &str) -> Result<(Config, String), config::ConfigErrors> {

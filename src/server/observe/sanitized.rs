@@ -29,7 +29,7 @@ pub(crate) fn sanitized(config: &Config) -> Map<String, Value> {
         ("enable_ui", json!(settings.ui)),
         ("log_format", json!(format)),
         ("log_level", json!(word(settings.log_level))),
-        ("raw_storage_endpoint", json!(settings.raw_storage_endpoint)),
+        ("raw_storage_endpoint", json!(false)),
         ("reported_version", json!(settings.reported_version.to_string())),
         ("listeners", json!(listeners)),
         ("storage", storage(&settings.storage, config)),
