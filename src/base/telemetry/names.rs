@@ -1,4 +1,4 @@
-//! The list of all metrics, with their help texts.
+//! The list of all metrics, with their help texts. `docs/reference/metrics.md` is generated from it.
 
 /// One metric.
 #[derive(Clone, Copy, Debug)]
@@ -29,6 +29,13 @@ const fn of(kind: Kind, name: &'static str, about: &'static str) -> Metric {
 /// Sorted by kind and name. On top come `route.OPERATION.MOUNT`, for the first mounts that are
 /// used, and `audit.DEVICE.` with what is here of all devices together.
 pub const METRICS: &[Metric] = &[
+    of(Kind::Counter, "agent.auth.failure", "Logins of the agent that failed."),
+    of(Kind::Counter, "agent.auth.success", "Logins of the agent that succeeded."),
+    of(Kind::Counter, "agent.cache.hit", "Requests that the proxy answered from its cache."),
+    of(Kind::Counter, "agent.cache.miss", "Requests that the proxy did not find in its cache."),
+    of(Kind::Counter, "agent.proxy.client_error", "Proxied requests that got an error response."),
+    of(Kind::Counter, "agent.proxy.error", "Proxied requests that the server did not answer."),
+    of(Kind::Counter, "agent.proxy.success", "Proxied requests with a status below 400."),
     of(Kind::Counter, "audit.log_request_failure", "Requests that no audit device could log."),
     of(Kind::Counter, "audit.log_response_failure", "Responses that no audit device could log."),
     of(
@@ -148,6 +155,7 @@ pub const METRICS: &[Metric] = &[
         "webhook_events_dropped",
         "Events that webhooks have given up, for lack of room or for their age.",
     ),
+    of(Kind::Gauge, "agent.authenticated", "1 if the agent's last login succeeded."),
     of(
         Kind::Gauge,
         "clock_error_seconds",

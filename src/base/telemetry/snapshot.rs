@@ -182,9 +182,6 @@ fn dotted(name: &str) -> String {
     {
         return format!("route.{operation}.{mount}");
     }
-    if name.starts_with("agent_") {
-        return name.replacen('_', ".", 2);
-    }
     let of_device = name.strip_prefix("audit_").and_then(|rest| rest.split_once("_log_"));
     of_device.map_or_else(|| name.to_owned(), |(device, what)| format!("audit.{device}.log_{what}"))
 }

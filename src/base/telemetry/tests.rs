@@ -118,7 +118,7 @@ const OF_VAULT: [(&[Kind], &str); 3] = [
          autosnapshots.last.success.time autosnapshots.percent.maxspace.used \
          autosnapshots.total.snapshot.size core.locked_users expire.job_manager.queue_length \
          expire.job_manager.total_jobs expire.leases.by_expiration secret.kv.count \
-         token.count.by_auth token.count.by_policy token.count.by_ttl",
+         token.count.by_auth token.count.by_policy token.count.by_ttl agent.authenticated",
     ),
     (
         &[Kind::Counter],
@@ -130,7 +130,8 @@ const OF_VAULT: [(&[Kind], &str); 3] = [
          seal.decrypt.error seal.encrypt.error barrier.auto_rotation \
          raft.replication.appendEntries.logs raft.state.candidate \
          raft.transition.heartbeat_timeout raft.transition.leader_lease_timeout seal.decrypt seal.encrypt \
-         token.create_root",
+         token.create_root agent.auth.failure agent.auth.success agent.cache.hit agent.cache.miss \
+         agent.proxy.client_error agent.proxy.error agent.proxy.success",
     ),
     (
         &[Kind::Summary],
