@@ -14,7 +14,7 @@ BRIEF = """
 for step in install_programs install_nextest install_servers install_clients install_node_clients build build_vaultrs; do
     eval "$step() { :; }"
 done
-for step in ruff_run web_run fuzz_run rust_tests costs_run one_more_run chaos_run e2e_tests; do
+for step in ruff_run web_run manual_run fuzz_run rust_tests costs_run one_more_run chaos_run e2e_tests; do
     eval "$step() { passed=\\$((passed + 1)); }"
 done
 """
@@ -44,7 +44,7 @@ class Stages(Case):
         return done.returncode, done.stdout
 
     def test_each_test_counts_once(self):
-        for arguments, count in (((), 5), (("--and", "true"), 6), (("--full",), 9), (("--e2e",), 1)):
+        for arguments, count in (((), 6), (("--and", "true"), 7), (("--full",), 10), (("--e2e",), 1)):
             status, output = self.outcome("", *arguments)
             self.assertEqual((status, output.splitlines()[-1]), (0, f"{count} passed, 0 failed"), output)
 
@@ -52,7 +52,7 @@ class Stages(Case):
         costs = "costs_run() { program costs 60 expr 0; }; one_more=(sh -c 'echo $((6 * 7)); false')"
         status, output = self.outcome(costs, "--full", brief=BRIEF.replace(" one_more_run", ""))
         self.assertEqual(status, 1, output)
-        self.assertRegex(output, r"(?s)what failed\ncosts.*\n42\n.*\n7 passed, 2 failed\n$")
+        self.assertRegex(output, r"(?s)what failed\ncosts.*\n42\n.*\n8 passed, 2 failed\n$")
 
     def test_the_program_that_is_given_is_tested_and_else_the_one_that_is_built(self):
         given = os.path.realpath(f"{self.folder}/given")
