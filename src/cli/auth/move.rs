@@ -5,7 +5,9 @@ use crate::help::examples;
 use crate::mount::move_mount;
 use crate::session::{Session, mount_path};
 
-/// Move an auth method to a new path and revoke its tokens
+/// Move an auth method to a new path
+///
+/// Its tokens stay valid, unless it moves to another namespace.
 #[derive(clap::Args)]
 #[command(after_help = examples(&["auth move auth/userpass auth/staff"]))]
 pub(crate) struct Args {

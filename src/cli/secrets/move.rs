@@ -5,7 +5,9 @@ use crate::help::examples;
 use crate::mount::move_mount;
 use crate::session::{Session, mount_path};
 
-/// Move a secrets engine to a new path and revoke its leases
+/// Move a secrets engine to a new path
+///
+/// Its leases stay valid, unless it moves to another namespace.
 #[derive(clap::Args)]
 #[command(after_help = examples(&["secrets move team-kv payments-kv"]))]
 pub(crate) struct Args {

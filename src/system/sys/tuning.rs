@@ -60,7 +60,8 @@ pub(super) struct Tuning {
     /// `unauth` lists the mount to unauthenticated clients, and `hidden` does not. By default, it
     /// is hidden.
     listing_visibility: Option<String>,
-    /// Stored for compatibility with Vault. It has no effect, and is empty by default.
+    /// Request headers that the engine may read. Only `If-Modified-Since` has an effect, on the
+    /// CRLs of a `pki` mount. It is empty by default.
     passthrough_request_headers: Option<Vec<String>>,
     /// Stored for compatibility with Vault. It has no effect, and is empty by default.
     allowed_response_headers: Option<Vec<String>>,
