@@ -243,6 +243,7 @@ class Scenarios:
         with open(f"{folder}/token", "w") as token:
             token.write(self.token)
         replace = {"@ca.crt": f"@{self.internet.env['SSL_CERT_FILE']}"}
-        output = run_example(self.server, "secrets/kubernetes.md", "Example", folder, replace=replace)
+        run_example(self.server, "secrets/kubernetes.md", "Set-up", folder, replace=replace)
+        output = run_example(self.server, "secrets/kubernetes.md", "Example", folder)
         self.assertRegex(output, r"service_account_name +v-root-pods-")
         self.assertEqual(self.objects("builds", "v-root-pods-"), [])

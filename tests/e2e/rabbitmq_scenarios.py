@@ -163,7 +163,10 @@ class Scenarios:
         self.assertEqual(self.users(issued["data"]["username"]), [])
 
     def test_the_example_of_the_manual(self) -> None:
-        before, replace = self.users(""), {"ADMIN_PASSWORD": ADMINISTRATOR[1]}
-        output = run_example(self.server, "secrets/rabbitmq.md", "Example", self.fresh(), replace=replace)
+        before, folder = self.users(""), self.fresh()
+        with open(f"{folder}/password.txt", "w") as password:
+            password.write(ADMINISTRATOR[1])
+        run_example(self.server, "secrets/rabbitmq.md", "Set-up", folder)
+        output = run_example(self.server, "secrets/rabbitmq.md", "Example", folder)
         self.assertRegex(output, r"username +root-[0-9a-f-]{36}")
         self.assertLessEqual(set(self.users("")), set(before))

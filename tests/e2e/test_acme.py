@@ -359,12 +359,9 @@ class Protocol(OneServer):
     def test_the_example_of_the_manual_gets_a_certificate_with_certbot(self):
         harness.needs("certbot")
         folder, name = self.fresh(), "www.client.example.com"
-        replace = {
-            "10.0.0.2:53": self.targets.resolver,
-            "certbot certonly": f"certbot certonly {' '.join(CERTBOT)}",
-            "www.example.com": name,
-        }
-        run_example(self.server, "secrets/acme.md", "Set-up", folder, replace=replace)
+        run_example(self.server, "secrets/acme.md", "Set-up", folder, replace={"10.0.0.2:53": self.targets.resolver})
+        replace = {"certbot certonly": f"certbot certonly {' '.join(CERTBOT)}", "www.example.com": name}
+        run_example(self.server, "secrets/acme.md", "Get a certificate with certbot", folder, replace=replace)
         self.assertEqual(names_in(certificate_in(f"{folder}/live/{name}/cert.pem")), [name])
 
 

@@ -3,6 +3,7 @@
 import base64
 import concurrent.futures
 import json
+import pathlib
 import urllib.parse
 
 import botocore.exceptions
@@ -12,6 +13,7 @@ import comparison
 from aws_account import FULL_USER, MANAGED, OTHER_ROLE, ROLE, AccountCase, aws_error, calls, policy, signer
 from cloud import Request, Response
 from harness import Client, wait_for
+from manual import run_example
 from opentofu import OpenTofu
 from oracles import Vault
 from requests_of_aws_secrets import REQUESTS
@@ -67,6 +69,22 @@ class AwsSecrets(AccountCase):
             words = {"ROOT_ID": key["access_key"], "ROOT_SECRET": key["secret_key"]}
             comparison.KEPT[server.address] = words | {"STATIC_USER": self.new_user(), "OTHER_USER": self.new_user()}
         self.compare("aws_secrets", REQUESTS, pair)
+
+    def test_the_examples_of_the_manual_issue_keys_that_work(self):
+        page, folder, (_, key) = "secrets/aws.md", pathlib.Path(self.fresh()), self.user_with_key()
+        (folder / "access-key").write_text(key["access_key"])
+        (folder / "secret-key").write_text(key["secret_key"])
+        run_example(self.server, page, "Set-up", folder)
+        self.addCleanup(self.server.delete, "sys/mounts/aws")
+        wait_for("the first key to be deleted", lambda: not self.works(key))
+        for heading, replace in [
+            ("Example", {"arn:aws:iam::aws:policy/AmazonS3ReadOnlyAccess": MANAGED}),
+            ("Static roles", {"username=billing": f"username={self.new_user()}"}),
+        ]:
+            rows = map(str.split, run_example(self.server, page, heading, folder, replace=replace).splitlines())
+            shown = dict(row for row in rows if len(row) == 2)
+            self.assertTrue(self.works({name: shown[name] for name in key}), heading)
+        self.assertEqual(len(self.users("reports")), 1)
 
     def test_hvac_gets_a_user_with_the_roles_permissions_until_its_lease_ends(self):
         client = hvac.Client(self.server.address, self.server.token)

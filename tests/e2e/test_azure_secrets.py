@@ -3,6 +3,7 @@
 import concurrent.futures
 import contextlib
 import json
+import pathlib
 import time
 
 import hvac
@@ -13,6 +14,7 @@ from azure_stand_in import CHINA, US_GOVERNMENT, Azure
 from azure_tenants import GRAPH, Tenants
 from cloud import CloudCase
 from harness import COMMAND_SECONDS_MAX, Client, wait_for
+from manual import run_example
 from opentofu import OpenTofu
 from oracles import Vault
 
@@ -273,6 +275,17 @@ class Engine(AzureCase):
 
 
 class Clients(AzureCase):
+    def test_the_example_of_the_manual_issues_a_secret_that_works(self):
+        page, folder, root = "secrets/azure.md", pathlib.Path(self.fresh()), self.tenant.root
+        (folder / "client-secret").write_text(root.secret)
+        env = {"SUBSCRIPTION": self.azure.subscription, "TENANT": self.azure.tenant, "CLIENT": root.client_id}
+        run_example(self.server, page, "Set-up", folder, env=env)
+        self.addCleanup(self.server.delete, "sys/mounts/azure")
+        rows = map(str.split, run_example(self.server, page, "Example", folder, env=env).splitlines())
+        issued = {"data": dict(row for row in rows if len(row) == 2)}
+        self.assertTrue(self.tenant.accepts(issued))
+        self.assertEqual(self.tenant.access(issued), ([("Reader", f"{self.tenant.scope}/resourceGroups/web")], []))
+
     def test_hvac_configures_and_uses_the_engine(self):
         tenant, root = self.tenant, self.tenant.root
         client = hvac.Client(self.server.address, self.server.token)

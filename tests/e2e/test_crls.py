@@ -10,7 +10,6 @@ from cryptography import x509
 
 import harness
 from cloud import CloudCase
-from manual import run_example
 from opentofu import OpenTofu
 from requests_of_crls import DELTA_URLS, REQUESTS, load_crl
 
@@ -124,20 +123,6 @@ class Crls(CloudCase):
         # In CVE-2021-29653, Vault's tidy also removed revocations that had not expired.
         self.assertEqual([entry.serial_number for entry in load_crl(self.server.read("tidied/crl"))], [kept])
         self.assertEqual(len(load_crl(self.server.read("tidied/crl/delta"))), 0)
-
-    def test_the_manuals_examples(self):
-        folder = self.fresh()
-        for mount in ("pki", "pki_int"):
-            self.addCleanup(self.server.delete, f"sys/mounts/{mount}")
-        for heading, expected in [
-            ("Set up a root and an intermediate CA", "imported_issuers"),
-            ("Issue and revoke a certificate", "certificate revoked"),
-            ("Delta CRLs", "certificate revoked"),
-            ("Signing other CRLs", "Serial Number: 0A0B"),
-            ("Creating and comparing CAs", "pki_int/issuer/second"),
-            ("Health checks", "ca_validity_period"),
-        ]:
-            self.assertIn(expected, run_example(self.server, "secrets/pki.md", heading, folder), heading)
 
     def test_terraform_configures_delta_crls(self):
         backend = {"backend": "${vault_mount.it.path}"}

@@ -3,6 +3,7 @@
 import concurrent.futures
 import contextlib
 import json
+import pathlib
 
 import hvac
 
@@ -12,6 +13,7 @@ from cloud import CloudCase
 from gcp_projects import Projects, ok
 from gcp_stand_in import CLOUD_PLATFORM, Google
 from harness import COMMAND_SECONDS_MAX, Client, wait_for
+from manual import run_example
 from opentofu import OpenTofu
 from oracles import Vault
 
@@ -237,6 +239,29 @@ class Engine(GcpCase):
 
 
 class Clients(GcpCase):
+    def test_the_examples_of_the_manual_issue_tokens_and_keys(self):
+        page, folder, project, google = "secrets/gcp.md", pathlib.Path(self.fresh()), self.project, self.google
+        deploy, ci, engine = (google.add_account(name, project.id) for name in ("deploy", "ci", "strongroom"))
+        bucket, replace = "storage.googleapis.com/b/my-reports", {"my-project": project.id}
+        google.policies.add(bucket)
+        (folder / "key.json").write_text(google.add_key(engine))
+        run_example(self.server, page, "Set-up", folder)
+        self.addCleanup(self.server.delete, "sys/mounts/gcp")
+
+        rows = map(str.split, run_example(self.server, page, "Example", folder, replace=replace).splitlines())
+        roleset, impersonated = (project.holder({"token": row[1]}) for row in rows if row[:1] == ["token"])
+        self.assertEqual(google.policies.roles(bucket, roleset), {"roles/storage.objectViewer"})
+        self.assertEqual(impersonated, ci.email)
+        self.assertIn(json.loads((folder / "deploy.json").read_text())["private_key_id"], deploy.keys)
+
+        run_example(self.server, page, "Workload identity federation", folder, replace=replace)
+        engine.keys.clear()
+        well_known = "identity/oidc/plugins/.well-known"
+        issuer = self.server.read(f"{well_known}/openid-configuration", token="").json()["issuer"]
+        provider = self.server.read("gcp/config").data()["identity_token_audience"]
+        google.trust(provider, issuer, self.server.read(f"{well_known}/keys", token="").json())
+        self.assertEqual(project.holder(ok(self.server.read("gcp/impersonated-account/ci/token")).data()), ci.email)
+
     def test_hvac_configures_and_uses_the_engine(self):
         project, client = self.project, hvac.Client(self.server.address, self.server.token)
         client.sys.enable_secrets_engine("gcp")

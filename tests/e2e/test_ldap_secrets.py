@@ -150,9 +150,9 @@ class OpenLdap(CloudCase):
         run_example(self.server, PAGE, "Set-up", folder, replace={"ldaps://ldap.example.com": self.slapd.tls_url})
         self.assertFalse(self.slapd.can_bind(binddn, "initial-password"))
         self.assertTrue(self.slapd.can_bind(billing, shown(self.server, "Static roles", folder)["password"]))
-        user = shown(self.server, "Dynamic users", folder)
+        user = shown(self.server, "Dynamic roles", folder)
         self.assertTrue(self.mount.works(user["username"], user["password"]))
-        loan = shown(self.server, "Libraries", folder)
+        loan = shown(self.server, "Service account check-out (library sets)", folder)
         self.assertEqual(loan["check_ins"], "[support1]")
         self.assertFalse(self.mount.works("support1", loan["password"]))
 

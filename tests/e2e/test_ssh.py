@@ -151,6 +151,7 @@ class WithOpenSsh(SshCase):
         options = " ".join([*self.sshd.options(), f"-oUserKnownHostsFile={self.home}/known_hosts"])
         replace = {"/etc/ssh/trusted-user-ca.pub": str(self.sshd.trusted), "deploy": USER}
         replace |= {"web.example.com": f"127.0.0.1 {options}", "~/.ssh": f"{self.home}/.ssh"}
+        run_example(self.server, "secrets/ssh.md", "Set-up", self.home)
         output = run_example(self.server, "secrets/ssh.md", "User certificates", self.home, replace=replace)
         self.assertEqual(output.splitlines()[-2:], [USER, USER])
         replace = {"/etc/ssh/ssh_host_ed25519_key": str(self.sshd.folder / "host"), "~/.ssh": f"{self.home}/.ssh"}

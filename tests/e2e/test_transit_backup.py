@@ -116,7 +116,8 @@ class WithVault(Exchange, harness.DevCase):
     more_types = []
 
     def test_the_example_in_the_manual_works(self):
-        run_example(self.server, "secrets/transit-backup.md", "Example", self.folder)
+        for heading in ("Set-up", "Example"):
+            run_example(self.server, "secrets/transit-backup.md", heading, self.folder)
         self.assertEqual(self.ours.list("transit/keys"), ["orders", "orders-copy"])
 
     def test_a_type_that_vault_lacks_is_backed_up_for_openbao(self):

@@ -70,7 +70,7 @@ class Import(CloudCase):
             self.assertEqual(client.server.read("transit/export/encryption-key/sha512").data()["keys"], {"1": key})
 
     def test_the_example_of_the_manual_imports_keys(self):
-        server, replace = self.servers[0], {"strongroom secrets enable transit\n": ""}
-        run_example(server, "secrets/transit-import.md", "Example", self.fresh(), replace=replace)
+        server = self.servers[0]
+        run_example(server, "secrets/transit-import.md", "Example", self.fresh())
         self.assertEqual(server.read("transit/keys/orders").data()["latest_version"], 2)
         self.assertEqual(server.read("transit/keys/releases").data()["type"], "ecdsa-p256")
