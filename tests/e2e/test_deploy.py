@@ -242,7 +242,7 @@ class Files(Case):
             for name, root in (("State", "/var/lib"), ("Logs", "/var/log"), ("Runtime", "/run"))
             for name in [f"{name}Directory"]
         ]
-        text = "".join((harness.ROOT / f"docs/{name}.md").read_text() for name in ("operations/README", "operations/audit"))
+        text = "".join((harness.ROOT / f"docs/{name}.md").read_text() for name in ("operations/production-cluster", "operations/service", "operations/audit"))
         written = re.findall(r'(?m)^\s*(?:path|log_file|pid_file|file_path)\s+= "(/[^"]+)"', text)
         self.assertGreater(len(written), 3)
         for path in written:
