@@ -34,7 +34,8 @@ class Shell:
         (self.folder / ".variables").touch()
         self.profile = self.folder / ".profile"
         self.profile.write_text(
-            "unset VAULT_ADDR VAULT_TOKEN; set -a; . ~/.variables; trap 'export -p | grep -v \" PATH=\" > ~/.variables' EXIT"
+            "unset VAULT_ADDR VAULT_TOKEN; set -a; . ~/.variables\n"
+            "trap 'export -p | grep -v \" PATH=\" > ~/.variables' EXIT"
         )
 
     def follow(self, page, heading, replace=None, stdin="", **variables):
@@ -69,7 +70,9 @@ class Host(Shell):
     def start(self, ca):
         unit = (DEPLOY / "systemd/strongroom.service").read_text()
         _, *arguments = shlex.split(re.search(r"(?m)^ExecStart=(.*)$", unit)[1].replace("=/etc/", "=etc/"))
-        self.process = harness.Process([harness.STRONGROOM, *arguments], self.folder, "server", harness.clean_env(self.folder))
+        self.process = harness.Process(
+            [harness.STRONGROOM, *arguments], self.folder, "server", harness.clean_env(self.folder)
+        )
         self.api = ServerOverTls(self.address, ca)
 
     def status(self):
@@ -150,7 +153,7 @@ class ProductionCluster(Case):
         return [(host.name, host.process.output()[-3000:]) for host in self.hosts]
 
     def follow(self, page, heading, *more, **variables):
-        return self.operator.follow(f"operations/{page}", heading, *more, **variables)
+        return self.operator.follow(page, heading, *more, **variables)
 
     def active(self):
         return wait_for("an active node", lambda: [h for h in self.hosts if h.api.read("sys/health").status == 200])[0]
@@ -184,16 +187,16 @@ class ProductionCluster(Case):
 
     def test_the_backup_pages_recover_and_restore_a_secret(self):
         self.put("saved")
-        self.assertIn("The snapshot is intact.", self.follow("backup.md", "Saving a snapshot"))
-        streamed = self.follow("backup.md", "Streaming a snapshot", {"ssh backup-host": "sh -c"})
+        self.assertIn("The snapshot is intact.", self.follow("operations/backup.md", "Saving a snapshot"))
+        streamed = self.follow("operations/backup.md", "Streaming a snapshot", {"ssh backup-host": "sh -c"})
         self.assertIn("The snapshot is intact.", streamed)
         self.put("changed")
-        self.follow("backup.md", "Recovering single secrets")
+        self.follow("operations/backup.md", "Recovering single secrets")
         self.assertEqual([self.password(), self.password("old-db")], ["saved", "saved"])
         self.put("changed")
-        self.follow("backup.md", "Restoring a snapshot")
+        self.follow("operations/backup.md", "Restoring a snapshot")
         self.assertEqual(self.password(), "saved")
-        self.follow("automatic-snapshots.md", "Snapshots in a directory", self.backups)
+        self.follow("operations/automatic-snapshots.md", "Snapshots in a directory", self.backups)
         self.assertIn("The snapshot is intact.", self.saved_snapshot("daily"))
 
     def test_the_compliance_page_produces_its_evidence(self):
@@ -201,7 +204,9 @@ class ProductionCluster(Case):
         self.password()
         self.admin.write("auth/userpass/login/mallory", {"password": "wrong"}, token="")
         logs = {AUDIT_LOGS: f"{self.active().folder}{AUDIT_LOGS}"}
-        self.expect(self.admin.write("sys/policies/acl/reviewed", {"policy": 'path "a" { capabilities = ["read"] }'}), 204)
+        self.expect(
+            self.admin.write("sys/policies/acl/reviewed", {"policy": 'path "a" { capabilities = ["read"] }'}), 204
+        )
         self.expect(self.admin.delete("auth/userpass/users/leaver"), 204)
         for heading, replace, evidence in (
             ("Who has access", None, ["alice", "admin"]),
@@ -212,7 +217,7 @@ class ProductionCluster(Case):
             ("Encryption", None, [r"Threshold +3", "Key Term", "max_operations", "tls_cert_file"]),
             ("Backups and recovery tests", None, [r"retain +48", r"saved and verified \d+ records"]),
         ):
-            printed = self.follow("compliance.md", heading, replace)
+            printed = self.follow("operations/compliance.md", heading, replace)
             for pattern in evidence:
                 self.assertRegex(printed, pattern, heading)
         self.assertIn("alice", (self.operator.folder / "writers.json").read_text())
@@ -220,18 +225,21 @@ class ProductionCluster(Case):
 
     def test_the_pages_that_check_a_cluster_show_every_node(self):
         for page, heading in (
-            ("membership.md", "Listing the nodes"),
-            ("monitoring.md", "The status of every node"),
-            ("upgrades.md", "Before you upgrade"),
-            ("upgrades.md", "Checking the result"),
+            ("operations/membership.md", "Listing the nodes"),
+            ("operations/monitoring.md", "The status of every node"),
+            ("operations/upgrades.md", "Before you upgrade"),
+            ("operations/upgrades.md", "Checking the result"),
         ):
             printed = self.follow(page, heading)
             for host in self.hosts:
                 self.assertIn(host.address, printed, heading)
-        self.assertIn("saved and verified", self.follow("failover.md", "Testing failover"))
+        self.assertIn("saved and verified", self.follow("operations/failover.md", "Testing failover"))
         host = self.hosts[0]
         # The machine decides whether there are warnings, for which the exit code is 2.
-        replace = {"runuser -u strongroom -- ": "", "diagnose -config=/etc/strongroom": "diagnose -config=/etc/strongroom || test $? = 2"}
+        replace = {
+            "runuser -u strongroom -- ": "",
+            "diagnose -config=/etc/strongroom": "diagnose -config=/etc/strongroom || test $? = 2",
+        }
         self.assertIn("audit", host.follow("operations/service.md", "Checking a node", replace | host.etc).lower())
 
     def test_the_tls_page_rotates_a_certificate_without_a_restart(self):
@@ -250,14 +258,14 @@ class ProductionCluster(Case):
         host = self.hosts[2]
         host.process.stop()
         host.process.kill()
-        self.follow("membership.md", "Removing a node")
+        self.follow("operations/membership.md", "Removing a node")
         self.assertNotIn(host.name, self.admin.read("sys/storage/raft/configuration").body.decode())
         shutil.rmtree(host.folder / "var/lib/strongroom")
         configuration = host.folder / "etc/strongroom/strongroom.hcl"
         configuration.write_text(replaced(configuration.read_text(), (r"retry_join \{[^}]*\}", "")))
         host.start(self.ca)
         wait_for("the new node to answer", host.status)
-        self.follow("membership.md", "Joining with a token", NEW_NODE=host.address)
+        self.follow("operations/membership.md", "Joining with a token", NEW_NODE=host.address)
         self.assertIn(host.name, self.admin.read("sys/storage/raft/configuration").body.decode())
         self.assertTrue(host.status()["sealed"])
         for key in self.keys[:3]:

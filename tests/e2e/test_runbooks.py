@@ -379,7 +379,7 @@ class Followed(Case):
     def test_lost_one_node_unseals_it_or_replaces_it(self):
         self.prepare([3])
         reader, node = Reader(self, "lost-one-node", LOST_NODE_ID="n3"), self.cluster.nodes[2]
-        reader.until("## It is gone for good")
+        reader.until("## Replace a node that is gone")
         self.assert_serving()
         node.process.kill()
         self.cluster.active()
@@ -469,7 +469,7 @@ class Followed(Case):
 
     def test_restore_drill_brings_back_the_state_of_the_snapshot(self):
         reader = Reader(self, "restore-drill")
-        reader.until("Bring it back")
+        reader.until("## Restore in place")
         self.expect(self.first.write("kept/secret", {"value": "changed"}), 204)
         self.expect(self.first.write("kept/newer", {"value": "new"}), 204)
         reader.finish()
@@ -479,7 +479,7 @@ class Followed(Case):
     def test_rolling_upgrade_brings_the_restarted_node_back_and_moves_leadership(self):
         self.prepare([3])
         reader = Reader(self, "rolling-upgrade")
-        reader.until("## The leader, last")
+        reader.until("## Upgrade the active node")
         self.assert_serving()
         before = self.cluster.active()
         reader.finish()
@@ -492,8 +492,8 @@ class Followed(Case):
         reader = Reader(self, "seal-migration")
         there, back = (text.replace("/etc/strongroom/seal-1.key", str(key)) for text in blocks(reader.left, "hcl"))
         self.addCleanup(self.configure, "")
-        reader.until("## From shares")
-        for configuration, end, kind in ((there, "## From that seal", "static"), (back, "## Verify", "shamir")):
+        reader.until("## From Shamir")
+        for configuration, end, kind in ((there, "## From auto-unseal", "static"), (back, "## Verify", "shamir")):
             self.prepare([2, 3], configuration)
             reader.until(end)
             if kind == "static":
