@@ -4,20 +4,14 @@ import json
 import os
 import pathlib
 import re
-import shutil
 import subprocess
 import unittest
 
 import harness
+import installed
 from harness import Case, clean_env
 
 BUILD = harness.ROOT / "deploy/packaging/build-package"
-
-
-def toolchain():
-    """Where cargo finds what it has: below the caller's home, unless they say otherwise."""
-    folders = {"CARGO_HOME": ".cargo", "RUSTUP_HOME": ".rustup"}
-    return {name: os.environ.get(name, str(pathlib.Path.home() / at)) for name, at in folders.items()}
 
 
 class Package(Case):
@@ -29,19 +23,14 @@ class Package(Case):
     def setUpClass(cls):
         super().setUpClass()
         harness.needs(cls.tool)
-        # What people install has no symbols; and it is packed in a tenth of the time.
-        program = f"{cls.folder}/strongroom"
-        shutil.copy(harness.STRONGROOM, program)
-        subprocess.run([harness.needs("strip"), program], check=True)
-        cls.program = program
         cls.package = cls.build("first")
 
     @classmethod
     def build(cls, name):
         output = pathlib.Path(cls.folder) / name
         output.mkdir()
-        env = clean_env(cls.folder, SOURCE_DATE_EPOCH="1700000000", **toolchain())
-        cls.say([BUILD, cls.kind, cls.program, output], env=env)
+        env = clean_env(cls.folder, SOURCE_DATE_EPOCH="1700000000", **installed.toolchain())
+        cls.say([BUILD, cls.kind, harness.STRONGROOM, output], env=env)
         [package] = output.iterdir()
         return package
 
@@ -73,6 +62,7 @@ class DebianPackage(Package):
         info = self.say(["dpkg-deb", "--info", self.package])
         for line in (r"Package: strongroom", r"Depends: libc6 \(>= 2\.", r"conffiles"):
             self.assertRegex(info, line)
+        self.assertNotIn("libgcc", info)
         contents = self.say(["dpkg-deb", "--contents", self.package])
         for path, mode in (
             ("usr/bin/strongroom", "-rwxr-xr-x"),
@@ -84,7 +74,7 @@ class DebianPackage(Package):
             ("usr/share/man/man1/strongroom.1.gz", "-rw-r--r--"),
             ("usr/share/man/man1/strongroom-kv-get.1.gz", "-rw-r--r--"),
             ("usr/share/bash-completion/completions/strongroom", "-rw-r--r--"),
-            ("usr/share/doc/strongroom/runbooks/disk-full.md", "-rw-r--r--"),
+            ("usr/share/doc/strongroom/docs/runbooks/disk-full.md", "-rw-r--r--"),
             ("usr/share/doc/strongroom/strongroom.cdx.json", "-rw-r--r--"),
             ("usr/share/doc/strongroom/examples/prometheus/alerts.yml", "-rw-r--r--"),
         ):
@@ -128,6 +118,7 @@ class DebianPackage(Package):
         self.assertEqual(config.stat().st_mode & 0o777, 0o640)
         said = self.say([root / "usr/bin/strongroom", "version"])
         self.assertIn("Strongroom v", said)
+        installed.check(root / "usr", self.folder)
         # It is a valid configuration as it stands.
         self.say([root / "usr/bin/strongroom", "operator", "validate-config", config])
 
@@ -178,6 +169,7 @@ class RpmPackage(Package):
         rpm = ["rpm", f"--root={root}"]
         self.say([*rpm, "--install", "--nodeps", "--noscripts", self.package])
         self.assertIn("Strongroom v", self.say([root / "usr/bin/strongroom", "version"]))
+        installed.check(root / "usr", self.folder)
         config = root / "etc/strongroom/strongroom.hcl"
         self.assertEqual(config.stat().st_mode & 0o777, 0o640)
         config.write_text("# changed\n")
