@@ -23,7 +23,7 @@ pub(crate) async fn run(session: &mut Session<'_, '_>, args: &Args) -> Result<()
     let request = Request::write(&path, &json!({}));
     let response = session.client()?.send(&request).await.map_err(failed)?;
     let envelope = response.envelope().map_err(failed)?.unwrap_or_default();
-    if session.format != Format::Table {
+    if session.format != Format::Table || session.global.field.is_some() {
         return session.print_envelope(&envelope);
     }
     let key = envelope.data().and_then(|data| data.get("unlock_key")).map(go_text::text);
