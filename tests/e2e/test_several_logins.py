@@ -21,7 +21,7 @@ class SeveralLogins(CloudCase):
         for name in ("ann", "ops"):
             policy = f'path "secret/data/{name}/{{{{identity.entity.name}}}}" {{ capabilities = ["create", "read"] }}'
             self.expect(self.server.write(f"sys/policies/acl/{name}", {"policy": policy}), 204)
-        run_example(self.server, "auth/README.md", "One person with several logins", self.fresh())
+        run_example(self.server, "concepts/identity.md", "One person with several logins", self.fresh())
 
         monday = self.server.write("auth/github/login", {"token": ann.token}, token="").json()["auth"]
         tuesday = self.server.write("auth/ldap/login/ann", {"password": "hunter2"}, token="").json()["auth"]
