@@ -46,10 +46,10 @@ class WithVault(ThreeNodes):
         self.vault = self.client(program("vault"))
         self.set_up_cas()
         before = self.issue("before.example.com")
-        section = (harness.ROOT / "README.md").read_text().split("### Three nodes")[1]
+        section = (harness.ROOT / "README.md").read_text().split("## Try the cluster")[1]
         self.vault.server = self.find_standby()
         printed = []
-        for line in re.findall(r"(?s)```sh\n(.*?)```", section)[1].splitlines():
+        for line in re.findall(r"(?s)```sh\n(.*?)```", section)[0].splitlines():
             name, *words = shlex.split(line, comments=True)
             if name == "kill":
                 os.kill(self.processes[leader_in(printed[-1])], signal.SIGKILL)
