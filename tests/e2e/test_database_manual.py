@@ -3,6 +3,7 @@
 import json
 import pathlib
 import re
+import tempfile
 
 from databases import Mariadb, Mongodb, Mysql, Postgres, Redis
 from harness import DevCase
@@ -13,7 +14,7 @@ HOST = "db.example.com"
 
 class WorkedExample(DevCase):
     def test_postgresql_has_dynamic_and_static_users(self):
-        postgres, folder = Postgres(self.folder), pathlib.Path(self.fresh())
+        postgres, folder = Postgres(self.folder), pathlib.Path(tempfile.mkdtemp(dir=self.folder))
         self.addCleanup(postgres.stop)
         (folder / "ca.pem").write_text(postgres.authority)
         postgres.add_administrator("postgres")
@@ -41,7 +42,7 @@ class WorkedExample(DevCase):
 class Plugins(DevCase):
     def check(self, kind, heading, port):
         """Runs a database's example, and logs in with the credentials that it prints."""
-        database, folder = kind(self.folder), pathlib.Path(self.fresh())
+        database, folder = kind(self.folder), pathlib.Path(tempfile.mkdtemp(dir=self.folder))
         self.addCleanup(database.stop)
         (folder / "ca.pem").write_text(database.authority)
         database.add_administrator("strongroom")
