@@ -35,6 +35,9 @@ pub(super) struct TuneFlags {
     /// Response header that the mount may set. May be repeated.
     #[arg(long, value_name = "NAME", value_delimiter = ',')]
     allowed_response_headers: Option<Vec<String>>,
+    /// Key under identity/oidc/key that signs the mount's tokens for workload identity federation.
+    #[arg(long, value_name = "NAME")]
+    identity_token_key: Option<String>,
     /// Mount option, as key=value. May be repeated.
     #[arg(long, value_name = "KEY=VALUE", value_parser = args::pair)]
     options: Vec<(String, String)>,
@@ -50,8 +53,6 @@ pub(super) struct TuneFlags {
         default_missing_value = "true", value_parser = args::go_bool
     )]
     trim_request_trailing_slashes: Option<bool>,
-    #[arg(long, hide = true)]
-    identity_token_key: Option<String>,
     #[arg(long, hide = true)]
     allowed_managed_keys: Option<Vec<String>>,
     #[arg(long, hide = true)]
