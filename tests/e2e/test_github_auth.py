@@ -206,4 +206,4 @@ class GitHubAuth(ProviderCase):
         folder = self.fresh()
         pathlib.Path(folder, "github-token").write_text(f"{self.ann.token}\n")
         run_example(self.server, "auth/github.md", "Set-up", folder)
-        self.assertIn('["default" "ops" "staff"]', run_example(self.server, "auth/github.md", "Logging in", folder))
+        self.assertIn('["default" "ops" "staff"]', run_example(self.server, "auth/github.md", "Example", folder))

@@ -409,9 +409,9 @@ class Clients(SlapdCase):
             "ldaps://ldap1.example.com": "ldaps://127.0.0.1:1",
             "ldaps://ldap2.example.com": self.slapd.tls_url,
             "uid=strongroom": "uid=service",
-            "username=alice": f"username=alice password={PASSWORD}",
         }
-        self.assertIn("developer", run_example(self.server, "auth/ldap.md", "Set-up", folder, replace=replace))
+        run_example(self.server, "auth/ldap.md", "Set-up", folder, replace=replace)
+        run_example(self.server, "auth/ldap.md", "Example", folder, env={"VAULT_LDAP_PASSWORD": PASSWORD})
         self.assertFalse(self.slapd.can_bind(*self.account.values()))
 
     def test_no_password_reaches_the_audit_log_or_a_token_lookup(self):

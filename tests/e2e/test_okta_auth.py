@@ -240,6 +240,6 @@ class OktaAuth(ProviderCase):
         pathlib.Path(folder, "password").write_text(PASSWORD)
         self.ann.factors = [Factor("push"), Factor(TOTP, "GOOGLE", "123456")]
         run_example(self.server, "auth/okta.md", "Set-up", folder)
-        output = run_example(self.server, "auth/okta.md", "Logging in", folder)
+        output = run_example(self.server, "auth/okta.md", "Example", folder)
         self.assertIn('["default" "dev" "ops" "pager"]', output)
         self.assertEqual(self.ann.pushes, 1)

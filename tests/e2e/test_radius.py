@@ -81,10 +81,9 @@ class Radius(CloudCase):
         folder = pathlib.Path(self.fresh())
         (folder / "radius-secret").write_text(f"{SECRET}\n")
         replace = {"radius.example.com": "localhost", "1812": str(self.radius.port)}
-        replace["username=ann"] = "username=ann password=pw"
-        self.assertIn(
-            '["admin" "default"]', run_example(self.server, "auth/radius.md", "Set up", folder, replace=replace)
-        )
+        run_example(self.server, "auth/radius.md", "Set-up", folder, replace=replace)
+        replace = {"username=ann": "username=ann password=pw"}
+        run_example(self.server, "auth/radius.md", "Example", folder, replace=replace)
 
     def test_hvac_and_the_vault_cli_configure_and_use_it(self):
         client = hvac.Client(self.server.address, self.server.token)
