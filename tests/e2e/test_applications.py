@@ -63,12 +63,13 @@ class Onboarding(DevCase):
         agent.terminate()
         self.assertEqual(agent.wait(harness.COMMAND_SECONDS_MAX), 0)
 
-        config = re.search(r"```hcl\n(.*?)```", (harness.ROOT / "docs" / PAGE).read_text(), re.DOTALL)[1]
+        pod_page = (manual.DOCS / "applications/kubernetes.md").read_text()
+        config = re.search(r"```hcl\n(.*?)```", pod_page, re.DOTALL)[1]
         for shown, used in {
             'ca_cert = "/etc/agent/ca.crt"': "",
             "https://demo-strongroom.prod.svc:8200": self.server.address,
             'method "kubernetes"': 'method "token_file"',
-            'role = "shop"': 'token_file_path = "token"',
+            'role = "shop", token_path = "/var/run/strongroom/token"': 'token_file_path = "token"',
             '"/handover"': '".", service_account_token_file = "role-id"',
             "/secrets/": "",
         }.items():
