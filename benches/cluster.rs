@@ -7,7 +7,7 @@
 //! * `folder=...`: for data; give one on the disk that counts.
 //!
 //! `BAO_BINARY=/path/to/bao` does the same with OpenBao, `OTHER_BINARY=/path/to/strongroom` with
-//! another build of this program. What nodes do under load, `load` measures.
+//! another build of this program. `benches/run` measures nodes under load.
 
 #![allow(
     clippy::disallowed_methods,
@@ -69,11 +69,11 @@ async fn alone(cluster: &mut Cluster) {
 }
 
 async fn idle(cluster: &Cluster) {
-    let before: Vec<_> = cluster.nodes.iter().map(Node::processor_ticks).collect();
+    let before: Vec<_> = cluster.nodes.iter().map(Node::cpu_ticks).collect();
     tokio::time::sleep(Duration::from_secs(IDLE_SECONDS)).await;
     for (node, before) in cluster.nodes.iter().zip(before) {
         // A tick is a hundredth of a second.
-        let percent = (node.processor_ticks() - before) as f64 / IDLE_SECONDS as f64;
+        let percent = (node.cpu_ticks() - before) as f64 / IDLE_SECONDS as f64;
         let memory = node.memory();
         println!(
             "{:<10} idle, node {}: {percent:.1} % of a core, {memory}",

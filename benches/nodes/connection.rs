@@ -1,6 +1,7 @@
-//! HTTP to one node, over TLS where it wants that.
+//! HTTP connections to one node, with or without TLS.
 
 use std::fs;
+use std::net::Ipv4Addr;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
@@ -9,23 +10,28 @@ use http_body_util::{BodyExt as _, Full};
 use hyper::client::conn::{http1, http2};
 use hyper::{Method, Request};
 use hyper_util::rt::{TokioExecutor, TokioIo};
-use rustls::pki_types::{CertificateDer, ServerName};
+use rustls::pki_types::{CertificateDer, PrivateKeyDer, ServerName};
 use serde_json::Value;
 use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::net::TcpStream;
 use tokio_rustls::TlsConnector;
 
+use super::node::zone_host;
+
 /// Where a node listens, and how.
 #[derive(Clone)]
 pub(crate) struct Address {
+    pub(crate) host: Ipv4Addr,
     pub(crate) port: u16,
     pub(crate) tls: Option<Arc<Certificate>>,
+    /// Whether the client presents the nodes' certificate as its own, for a certificate login.
+    pub(crate) has_client_certificate: bool,
 }
 
 impl Address {
     pub(crate) fn url(&self) -> String {
         let scheme = if self.tls.is_some() { "https" } else { "http" };
-        format!("{scheme}://127.0.0.1:{}", self.port)
+        format!("{scheme}://{}:{}", self.host, self.port)
     }
 
     pub(crate) fn request(
@@ -35,21 +41,22 @@ impl Address {
         token: &str,
         body: Bytes,
     ) -> Request<Full<Bytes>> {
-        Request::builder()
+        let mut request = Request::builder()
             .method(method)
             .uri(format!("{}/v1/{path}", self.url()))
-            .header("host", format!("127.0.0.1:{}", self.port))
-            .header("x-vault-token", token)
-            .body(Full::new(body))
-            .unwrap()
+            .header("host", format!("{}:{}", self.host, self.port));
+        if !token.is_empty() {
+            request = request.header("x-vault-token", token);
+        }
+        request.body(Full::new(body)).unwrap()
     }
 
     pub(crate) async fn connect(&self, protocol: &[u8]) -> std::io::Result<TokioIo<Stream>> {
-        let stream = TcpStream::connect(("127.0.0.1", self.port)).await?;
+        let stream = TcpStream::connect((self.host, self.port)).await?;
         stream.set_nodelay(true)?;
         let Some(certificate) = &self.tls else { return Ok(TokioIo::new(Box::new(stream))) };
-        let connector = certificate.connector(protocol);
-        let name = ServerName::try_from("127.0.0.1").unwrap();
+        let connector = certificate.connector(protocol, self);
+        let name = ServerName::from(std::net::IpAddr::V4(self.host));
         Ok(TokioIo::new(Box::new(connector.connect(name, stream).await?)))
     }
 }
@@ -60,32 +67,41 @@ impl<S: AsyncRead + AsyncWrite + Send + Unpin> Duplex for S {}
 
 type Stream = Box<dyn Duplex>;
 
-/// Of all nodes of a cluster, and its own authority.
+/// A self-signed certificate that all nodes share.
 pub(crate) struct Certificate {
     pub(crate) certificate: PathBuf,
     pub(crate) key: PathBuf,
     der: CertificateDer<'static>,
+    key_der: Vec<u8>,
 }
 
 impl Certificate {
     pub(crate) fn new(folder: &Path) -> Arc<Self> {
-        let made = rcgen::generate_simple_self_signed(["127.0.0.1".to_owned()]).unwrap();
+        let hosts = (1..=3).map(zone_host).chain([Ipv4Addr::LOCALHOST]);
+        let names: Vec<_> = hosts.map(|host| host.to_string()).collect();
+        let made = rcgen::generate_simple_self_signed(names).unwrap();
         let (certificate, key) = (folder.join("certificate.pem"), folder.join("key.pem"));
         fs::create_dir_all(folder).unwrap();
         fs::write(&certificate, made.cert.pem()).unwrap();
         fs::write(&key, made.signing_key.serialize_pem()).unwrap();
-        Arc::new(Self { certificate, key, der: made.cert.der().clone() })
+        let key_der = made.signing_key.serialize_der();
+        Arc::new(Self { certificate, key, der: made.cert.der().clone(), key_der })
     }
 
-    fn connector(&self, protocol: &[u8]) -> TlsConnector {
+    fn connector(&self, protocol: &[u8], address: &Address) -> TlsConnector {
         let provider = Arc::new(rustls::crypto::aws_lc_rs::default_provider());
         let mut roots = rustls::RootCertStore::empty();
         roots.add(self.der.clone()).unwrap();
-        let mut config = rustls::ClientConfig::builder_with_provider(provider)
+        let builder = rustls::ClientConfig::builder_with_provider(provider)
             .with_protocol_versions(&[&rustls::version::TLS13])
             .unwrap()
-            .with_root_certificates(roots)
-            .with_no_client_auth();
+            .with_root_certificates(roots);
+        let mut config = if address.has_client_certificate {
+            let key = PrivateKeyDer::Pkcs8(self.key_der.clone().into());
+            builder.with_client_auth_cert(vec![self.der.clone()], key).unwrap()
+        } else {
+            builder.with_no_client_auth()
+        };
         config.alpn_protocols = vec![protocol.to_vec()];
         Arc::new(config).into()
     }
@@ -113,7 +129,7 @@ impl Sender {
         sender
     }
 
-    /// Status and body; status 0 where there is no answer.
+    /// Returns the status and the body. The status is 0 if no response arrives.
     pub(crate) async fn send(&mut self, request: Request<Full<Bytes>>) -> (u16, Bytes) {
         let answer = match self {
             Self::Http1(sender) => match sender.ready().await {
@@ -129,7 +145,7 @@ impl Sender {
     }
 }
 
-/// As a request's body.
+/// Encodes a request's body.
 pub(crate) fn bytes(body: &Value) -> Bytes {
     body.to_string().into()
 }

@@ -15,7 +15,7 @@ use parking_lot::Mutex;
 
 pub(crate) use cluster::Cluster;
 pub(crate) use connection::{Address, Certificate, Sender, bytes};
-pub(crate) use node::{Node, Setting, processor_ticks};
+pub(crate) use node::{Node, Setting, cpu_ticks};
 
 pub(crate) fn free_port() -> u16 {
     // A node may start long after its port was found: nobody else is given it.

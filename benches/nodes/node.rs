@@ -1,6 +1,7 @@
 //! One process that serves.
 
 use std::fs;
+use std::net::Ipv4Addr;
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Stdio};
 use std::sync::Arc;
@@ -17,8 +18,10 @@ use super::{free_port, wait};
 #[derive(Clone, Default)]
 pub(crate) struct Setting {
     pub(crate) tls: Option<Arc<Certificate>>,
-    /// For each node's configuration.
-    pub(crate) more: &'static str,
+    /// Additional lines for each node's configuration.
+    pub(crate) more: String,
+    /// Whether each node runs in the network namespace that `benches/zones` has made for it.
+    pub(crate) has_zones: bool,
 }
 
 pub(crate) struct Node {
@@ -36,7 +39,9 @@ impl Node {
         let folder = folder.join(format!("n{number}"));
         let binary = binary.to_owned();
         fs::create_dir_all(folder.join("data")).unwrap();
-        let address = Address { port: free_port(), tls: setting.tls.clone() };
+        let host = if setting.has_zones { zone_host(number) } else { Ipv4Addr::LOCALHOST };
+        let tls = setting.tls.clone();
+        let address = Address { host, port: free_port(), tls, has_client_certificate: false };
         Self { number, binary, folder, address, cluster_port: free_port(), process: None, setting }
     }
 
@@ -45,7 +50,12 @@ impl Node {
         let file = self.folder.join("node.hcl");
         fs::write(&file, self.configuration(leader)).unwrap();
         let log = fs::File::create(self.folder.join("log")).unwrap();
-        let child = Command::new(&self.binary)
+        let mut command = Command::new(&self.binary);
+        if self.setting.has_zones {
+            command = Command::new("nsenter");
+            command.arg(format!("--net=/run/netns/zone{}", self.number)).arg(&self.binary);
+        }
+        let child = command
             .arg("server")
             .arg(format!("-config={}", file.display()))
             .env("HOME", &self.folder)
@@ -79,16 +89,19 @@ impl Node {
             trusts = format!("\n leader_ca_cert_file = \"{file}\"");
             tls = format!("tls_cert_file = \"{file}\"\n tls_key_file = \"{key}\"");
         }
+        let cluster_host =
+            if setting.has_zones { format!("10.79.0.{number}") } else { address.host.to_string() };
         let join = leader.map_or_else(String::new, |leader| {
             format!("retry_join {{\n leader_api_addr = \"{}\"{trusts}\n}}\n", leader.url())
         });
         format!(
             "storage \"raft\" {{\n path = \"{folder}/data\"\n node_id = \"n{number}\"\n{join}}}\n\
-             listener \"tcp\" {{\n address = \"127.0.0.1:{port}\"\n\
-             cluster_address = \"127.0.0.1:{cluster_port}\"\n {tls}\n}}\n\
+             listener \"tcp\" {{\n address = \"{host}:{port}\"\n\
+             cluster_address = \"{cluster_host}:{cluster_port}\"\n {tls}\n}}\n\
              api_addr = \"{url}\"\n\
-             cluster_addr = \"https://127.0.0.1:{cluster_port}\"\n{more}",
+             cluster_addr = \"https://{cluster_host}:{cluster_port}\"\n{more}",
             folder = folder.display(),
+            host = address.host,
             port = address.port,
             url = address.url(),
             more = setting.more,
@@ -139,12 +152,12 @@ impl Node {
         self.memory().strip_prefix("RssAnon:")?.split_whitespace().next()?.parse().ok()
     }
 
-    /// Spent by the process so far, as Linux counts it.
-    pub(crate) fn processor_ticks(&self) -> u64 {
-        processor_ticks(self.id())
+    /// Returns the node's CPU time so far.
+    pub(crate) fn cpu_ticks(&self) -> u64 {
+        cpu_ticks(self.id())
     }
 
-    /// As an operator does; a program that counts for a guided build writes its counts then.
+    /// Sends SIGTERM, at which an instrumented binary writes its PGO profile.
     pub(crate) fn stop(&mut self) {
         if let Some(mut process) = self.process.take()
             && kill_process(Pid::from_child(&process), Signal::TERM).is_ok()
@@ -168,8 +181,13 @@ impl Drop for Node {
     }
 }
 
-/// Of a process, in hundredths of a second.
-pub(crate) fn processor_ticks(id: u32) -> u64 {
+/// Returns the address at which clients reach a zone's node without delay. See `benches/zones`.
+pub(super) fn zone_host(number: usize) -> Ipv4Addr {
+    Ipv4Addr::new(10, 78, 0, number.try_into().unwrap())
+}
+
+/// Returns a process's CPU time in hundredths of a second.
+pub(crate) fn cpu_ticks(id: u32) -> u64 {
     let stat = fs::read_to_string(format!("/proc/{id}/stat")).unwrap_or_default();
     // After the name, which is in parentheses, and eleven more.
     let fields = stat.rsplit(')').next().unwrap_or_default();

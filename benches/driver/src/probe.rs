@@ -1,6 +1,6 @@
-//! How fast the machine is at one moment.
+//! Measures how fast the machine is at one moment.
 //!
-//! A host moves virtual processors from core to core, and gives their caches and the other thread of each core
+//! A host moves virtual CPUs from core to core, and gives their caches and the other thread of each core
 //! to other guests. None of that counts as stolen time, and it can double the microseconds that a request takes.
 
 use std::fmt;
@@ -11,7 +11,7 @@ use std::time::{Duration, Instant};
 
 use rustix::thread::{CpuSet, sched_getaffinity, sched_setaffinity};
 
-/// Nanoseconds, of each time that it was looked. Shown as means: so is the cost beside which they stand.
+/// The nanoseconds of each sample. They are shown as means, as the CPU time beside them is.
 #[derive(Default)]
 pub(crate) struct Probes {
     core_to_core: Vec<f64>,
@@ -19,9 +19,6 @@ pub(crate) struct Probes {
 }
 
 impl Probes {
-    pub(crate) const LEGEND: &str = "Machine: nanoseconds from one processor to another; \
-                                     for a read anywhere in 4 MiB.";
-
     /// Blocks for some 30 ms, in which nothing else should run.
     pub(crate) fn take(&mut self) {
         self.core_to_core.extend(core_to_core());
@@ -35,15 +32,15 @@ impl fmt::Display for Probes {
             0 => "-".to_owned(),
             count => format!("{:.0}", all.iter().sum::<f64>() / count as f64),
         };
-        write!(f, "{}; {}", mean(&self.core_to_core), mean(&self.memory))
+        write!(f, "core to core {} ns; memory {} ns", mean(&self.core_to_core), mean(&self.memory))
     }
 }
 
-/// Until one of the first two processors sees what the other has written. `None` where two cannot be had.
+/// Returns the time until one CPU sees another's write, or `None` without two CPUs.
 fn core_to_core() -> Option<f64> {
     let allowed = sched_getaffinity(None).ok()?;
-    let mut processors = (0..CpuSet::MAX_CPU).filter(|number| allowed.is_set(*number));
-    let sides = [(0, processors.next()?), (1, processors.next()?)];
+    let mut cpus = (0..CpuSet::MAX_CPU).filter(|number| allowed.is_set(*number));
+    let sides = [(0, cpus.next()?), (1, cpus.next()?)];
     let count = &AtomicU32::new(0);
     std::thread::scope(|scope| {
         let [first, _] =
@@ -52,10 +49,10 @@ fn core_to_core() -> Option<f64> {
     })
 }
 
-/// Raises the even numbers, or the odd ones; tells how long it is from one to the next.
-fn count_in_turn(count: &AtomicU32, mut own: u32, processor: usize) -> Option<f64> {
+/// Increments the even or the odd numbers, and returns the time from one to the next.
+fn count_in_turn(count: &AtomicU32, mut own: u32, cpu: usize) -> Option<f64> {
     let mut only = CpuSet::new();
-    only.set(processor);
+    only.set(cpu);
     sched_setaffinity(None, &only).ok()?;
     let begun = Instant::now();
     nanoseconds_of(|| {
@@ -71,11 +68,11 @@ fn count_in_turn(count: &AtomicU32, mut own: u32, processor: usize) -> Option<f6
     })
 }
 
-/// For a read that depends on the one before, among more than a core's own caches hold and less than those it shares.
+/// Returns the time of a dependent read in a table that fits only the cache that cores share.
 fn memory() -> Option<f64> {
     #[repr(align(64))]
     struct Line(usize);
-    // One cycle through all (Hull and Dobell, 1962), in no order that a processor foresees.
+    // One cycle through all (Hull and Dobell, 1962), in no order that a CPU foresees.
     static NEXT: LazyLock<Vec<Line>> =
         LazyLock::new(|| (0..LINES).map(|line| Line((line * 25_173 + 13_849) % LINES)).collect());
     let (next, mut line) = (NEXT.as_slice(), 0);
@@ -87,7 +84,7 @@ fn memory() -> Option<f64> {
     })
 }
 
-/// Of one step, by the median of several stretches: another thread may have had the processor in some.
+/// Returns the time of a step as the median of several stretches, some of which may be preempted.
 fn nanoseconds_of(mut step: impl FnMut() -> Option<()>) -> Option<f64> {
     let mut stretches = [Duration::ZERO; 15];
     for stretch in &mut stretches {
@@ -99,11 +96,11 @@ fn nanoseconds_of(mut step: impl FnMut() -> Option<()>) -> Option<f64> {
     Some(stretches[stretches.len() / 2].as_secs_f64() * 1e9 / f64::from(STEPS))
 }
 
-/// Of a stretch.
+/// The steps in one stretch.
 const STEPS: u32 = 1000;
 
 /// 4 MiB.
 const LINES: usize = 1 << 16;
 
-/// For a thread that may not get its processor.
+/// Bounds the wait for a thread that does not get its CPU.
 const WAIT_MAX: Duration = Duration::from_millis(200);
