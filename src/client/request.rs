@@ -90,6 +90,13 @@ impl Request {
         self
     }
 
+    /// Sets a body that is already encoded.
+    #[must_use]
+    pub fn raw_body(mut self, body: Bytes) -> Self {
+        self.body = body;
+        self
+    }
+
     /// Adds a query parameter.
     #[must_use]
     pub fn query(mut self, name: &str, value: &str) -> Self {

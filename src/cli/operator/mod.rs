@@ -1,5 +1,6 @@
 //! The `operator` command group.
 
+mod benchmark;
 mod drill;
 mod generate_root;
 mod init;
@@ -34,6 +35,7 @@ pub(super) enum Command {
     #[cfg(feature = "tui")]
     Top(top::Args),
     Drill(drill::Args),
+    Benchmark(benchmark::Args),
     KeyStatus(key_status::Args),
     Rotate(rotate::Args),
     GenerateRoot(generate_root::Args),
@@ -57,6 +59,7 @@ pub(super) async fn run(session: &mut Session<'_, '_>, command: Command) -> Resu
         #[cfg(feature = "tui")]
         Command::Top(args) => top::run(session, &args).await,
         Command::Drill(args) => drill::run(session, &args).await,
+        Command::Benchmark(args) => benchmark::run(session, &args).await,
         Command::KeyStatus(args) => key_status::run(session, &args).await,
         Command::Rotate(args) => rotate::run(session, &args).await,
         Command::GenerateRoot(args) => generate_root::run(session, &args).await,
