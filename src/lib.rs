@@ -3,9 +3,21 @@
 //! This package joins the workspace's crates into one binary. `ARCHITECTURE.md` is the map.
 
 pub mod convert;
+#[cfg(target_os = "linux")]
 pub mod diagnose;
 pub mod registry;
 pub mod serve;
+
+/// The `operator diagnose` command examines a Linux machine, and is refused on others.
+#[cfg(not(target_os = "linux"))]
+pub mod diagnose {
+    use strongroom_cli::{DiagnoseArgs, Env, Failure, Io};
+
+    /// Always fails.
+    pub fn run(_: &DiagnoseArgs, _: &Env, _: &mut Io<'_>) -> Result<(), Failure> {
+        Err(strongroom_base::platform::unsupported("`operator diagnose`").into())
+    }
+}
 
 use strongroom_base::clock::Timestamp;
 

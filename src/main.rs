@@ -8,6 +8,7 @@ use std::process::ExitCode;
 use strongroom::{convert, diagnose, serve};
 use strongroom_agent::config::Role;
 use strongroom_base::crypto;
+use strongroom_base::platform;
 use strongroom_cli as cli;
 use strongroom_cli::{Env, Io, Local};
 
@@ -15,6 +16,10 @@ use strongroom_cli::{Env, Io, Local};
 static ALLOCATOR: allocator::Allocator = allocator::Allocator;
 
 fn main() -> ExitCode {
+    platform::run_main(run)
+}
+
+fn run() -> ExitCode {
     // First of all, before there is a secret to protect.
     let protected = crypto::protect_process_memory();
     let arguments = std::env::args_os().map(|argument| argument.to_string_lossy().into_owned());

@@ -3,25 +3,15 @@
 #[cfg(test)]
 mod tests;
 
-use std::fs::{self, File, OpenOptions, Permissions};
+use std::fs::{self, File};
 use std::io::{self, Read as _, Write as _};
-use std::os::unix::fs::{OpenOptionsExt as _, PermissionsExt as _, fchown};
 use std::path::{Path, PathBuf};
 
+pub use strongroom_base::platform::Access;
+use strongroom_base::platform::{self, IfExists};
 use strongroom_base::rng::{Rng, SystemRng};
 use strongroom_base::secret::Secret;
 use strongroom_base::text::document;
-
-/// Who may use a file.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Access {
-    /// The permission bits. The umask does not apply.
-    pub mode: u32,
-    /// The owner's ID, or `None` for the process's user.
-    pub owner: Option<u32>,
-    /// The group's ID, or `None` for the default group.
-    pub group: Option<u32>,
-}
 
 /// Writes a temporary file beside `path` and renames it, so that a reader sees either the old or
 /// the new contents, and never with other permissions than `access`.
@@ -63,16 +53,14 @@ pub(crate) fn read_text(path: &Path) -> io::Result<Secret<String>> {
 fn create_beside(path: &Path) -> io::Result<(PathBuf, File)> {
     let rng: &dyn Rng = &SystemRng;
     let temporary = path.with_file_name(format!(".strongroom-{}.tmp", rng.base62(12)));
-    let file = OpenOptions::new().write(true).create_new(true).mode(0o600).open(&temporary)?;
+    let file = platform::create_private_file(&temporary, IfExists::Fail)?;
     Ok((temporary, file))
 }
 
 fn fill(mut file: File, contents: &[u8], access: Access) -> io::Result<()> {
     file.write_all(contents)?;
-    if access.owner.is_some() || access.group.is_some() {
-        fchown(&file, access.owner, access.group)?;
-    }
-    file.set_permissions(Permissions::from_mode(access.mode))?;
+    platform::set_owner(&file, access.owner, access.group)?;
+    platform::set_mode(&file, access.mode)?;
     // Without this, a power failure could leave an empty file under the new name.
     file.sync_all()
 }

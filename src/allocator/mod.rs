@@ -62,7 +62,7 @@ unsafe fn free(block: *mut u8, layout: Layout) {
 }
 
 unsafe extern "C" {
-    safe fn mi_malloc(bytes: libc::size_t) -> *mut libc::c_void;
+    safe fn mi_malloc(bytes: usize) -> *mut std::ffi::c_void;
 }
 
 #[cfg(test)]

@@ -7,20 +7,18 @@ mod stack;
 
 use std::cell::Cell;
 use std::convert::Infallible;
+use std::ffi::c_long;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
 use mimalloc as _;
 pub use stack::wipe_stack;
 
+use crate::platform;
+
 /// In pages of 2 MiB an idle node has four times the memory, and a busy one is no faster.
 pub fn keep_pages_small() {
-    let [yes, unused]: [libc::c_ulong; 2] = [1, 0];
-    #[expect(unsafe_code, reason = "takes any arguments")]
-    // SAFETY: these are the four that `PR_SET_THP_DISABLE(2const)` wants; it touches no memory.
-    unsafe {
-        libc::prctl(libc::PR_SET_THP_DISABLE, yes, unused, unused, unused)
-    };
+    platform::disable_huge_pages();
 }
 
 /// What a checkpoint frees is wanted again within seconds: given back at once, as `mimalloc` would, each page
@@ -44,8 +42,7 @@ pub fn ask_to_collect() {
 /// Of the C library's heap: LMDB takes the pages of large values from there, and it would keep a whole
 /// checkpoint's. Blocks.
 pub fn trim() {
-    #[cfg(target_env = "gnu")]
-    malloc_trim(0);
+    platform::trim_c_heap();
 }
 
 /// Of this thread's heap and stack. Takes up to milliseconds, once after each [`ask_to_collect`].
@@ -81,7 +78,7 @@ fn collect_heap() -> bool {
 
 const LOOK: Duration = Duration::from_secs(5);
 
-const PURGE_DELAY_MILLISECONDS: libc::c_long = 5000;
+const PURGE_DELAY_MILLISECONDS: c_long = 5000;
 
 /// The members of `mi_option_t` in mimalloc 2's `mimalloc.h` that are used here. `libmimalloc-sys`
 /// exports no constants for them, so a test checks each by its default value.
@@ -98,14 +95,12 @@ thread_local! {
     static DONE: Cell<u64> = const { Cell::new(0) };
 }
 
-#[expect(unsafe_code, reason = "as in `mimalloc.h` and `malloc.h`; any thread may collect or trim")]
+#[expect(unsafe_code, reason = "as in `mimalloc.h`; any thread may collect")]
 unsafe extern "C" {
-    #[cfg(target_env = "gnu")]
-    safe fn malloc_trim(pad: libc::size_t) -> libc::c_int;
     safe fn mi_collect(force: bool);
-    fn mi_option_set(option: MiOption, value: libc::c_long);
+    fn mi_option_set(option: MiOption, value: c_long);
     #[cfg(test)]
-    safe fn mi_option_get(option: MiOption) -> libc::c_long;
+    safe fn mi_option_get(option: MiOption) -> c_long;
 }
 
 #[cfg(test)]

@@ -16,6 +16,7 @@ pub mod hcl;
 pub mod log;
 pub mod log_rotation;
 pub mod network;
+pub mod platform;
 pub mod proto;
 pub mod record;
 pub mod rng;

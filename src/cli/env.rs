@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 use std::path::PathBuf;
 
+use strongroom_base::platform;
 use strongroom_config::env;
 use strongroom_providers::Environment;
 
@@ -43,7 +44,7 @@ impl Env {
     }
 
     pub(crate) fn home(&self) -> Option<PathBuf> {
-        self.plain("HOME").map(PathBuf::from)
+        platform::HOME_VARIABLES.iter().find_map(|name| self.plain(name)).map(PathBuf::from)
     }
 }
 

@@ -7,6 +7,7 @@
 use std::collections::BTreeMap;
 
 use serde_json::{Map, Value, json};
+use strongroom_base::platform;
 use strongroom_base::rng::{Rng, SystemRng};
 use strongroom_client::{Config, Envelope, Request};
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
@@ -330,9 +331,8 @@ async fn answer_browser(mut stream: TcpStream, succeeded: bool) {
 
 /// False where there is none.
 async fn open_browser(url: &str) -> bool {
-    let command = if cfg!(target_os = "macos") { "open" } else { "xdg-open" };
-    let mut command = tokio::process::Command::new(command);
-    command.arg(url).stdin(std::process::Stdio::null());
+    let mut command = tokio::process::Command::from(platform::open_browser(url));
+    command.stdin(std::process::Stdio::null());
     command.stdout(std::process::Stdio::null()).stderr(std::process::Stdio::null());
     command.spawn().is_ok()
 }

@@ -2,10 +2,7 @@
 
 use std::io::{self, Read};
 
-use rustix::stdio::stdin;
-use rustix::termios::{
-    LocalModes, OptionalActions, SpecialCodeIndex, Termios, tcgetattr, tcsetattr,
-};
+use strongroom_base::platform::HiddenInput;
 use strongroom_base::secret::Secret;
 use zeroize::Zeroize as _;
 
@@ -14,7 +11,7 @@ use zeroize::Zeroize as _;
 /// Signals are off meanwhile and Ctrl-C is read as a key: a signal would end the process with the
 /// terminal still silent.
 pub(super) fn hidden_line(input: &mut dyn Read) -> io::Result<Secret<String>> {
-    let _echo = EchoGuard::begin();
+    let _echo = HiddenInput::begin();
     read_keys(input)
 }
 
@@ -43,35 +40,6 @@ pub(super) fn read_keys(input: &mut dyn Read) -> io::Result<Secret<String>> {
     });
     line.zeroize();
     text
-}
-
-struct EchoGuard(Option<Termios>);
-
-impl EchoGuard {
-    fn begin() -> Self {
-        let Ok(before) = tcgetattr(stdin()) else {
-            return Self(None);
-        };
-        let mut silent = before.clone();
-        silent
-            .local_modes
-            .remove(LocalModes::ECHO | LocalModes::ECHONL | LocalModes::ICANON | LocalModes::ISIG);
-        silent.special_codes[SpecialCodeIndex::VMIN] = 1;
-        silent.special_codes[SpecialCodeIndex::VTIME] = 0;
-        match tcsetattr(stdin(), OptionalActions::Flush, &silent) {
-            Ok(()) => Self(Some(before)),
-            Err(_) => Self(None),
-        }
-    }
-}
-
-impl Drop for EchoGuard {
-    fn drop(&mut self) {
-        if let Some(before) = &self.0 {
-            // It worked a moment ago; if it does not, there is nothing else to try.
-            let _: Result<(), _> = tcsetattr(stdin(), OptionalActions::Now, before);
-        }
-    }
 }
 
 const INTERRUPT: u8 = 0x03;

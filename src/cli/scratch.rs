@@ -1,12 +1,11 @@
 //! A private temporary folder that is removed even if the process is killed.
 
-use std::fs::{self, DirBuilder, OpenOptions};
-use std::io::{ErrorKind, Write as _};
-use std::os::unix::fs::{DirBuilderExt as _, OpenOptionsExt as _};
-use std::os::unix::process::CommandExt as _;
+use std::fs;
+use std::io::Write as _;
 use std::path::{Path, PathBuf};
-use std::process::{Child, Command, Stdio};
+use std::process::Child;
 
+use strongroom_base::platform::{self, IfExists, Needs};
 use strongroom_base::rng::{Rng, SystemRng};
 use zeroize::Zeroizing;
 
@@ -17,14 +16,15 @@ use crate::failure::Failure;
 pub struct Scratch {
     folder: PathBuf,
     /// Removes the folder as soon as its standard input ends: also where this process is killed.
-    /// It is `None` on a system without a shell, such as a minimal container.
+    /// It is `None` on Windows, and on a system without a shell, such as a minimal container.
     guard: Option<Child>,
 }
 
 impl Scratch {
     /// Creates the folder in memory, for a secret that must not reach a disk.
     pub(super) fn new() -> Result<Self, Failure> {
-        let memory = FOLDERS.iter().map(Path::new).find(|folder| is_memory(folder));
+        platform::require(Needs::Linux, "`kv edit`, which keeps the secret in a tmpfs,")?;
+        let memory = FOLDERS.iter().map(Path::new).find(|folder| platform::is_in_memory(folder));
         let memory = memory.ok_or_else(|| {
             Failure::local(format!(
                 "Cannot edit the secret without writing it to disk: none of {} is a tmpfs",
@@ -42,22 +42,10 @@ impl Scratch {
     pub fn within(parent: &Path) -> Result<Self, Failure> {
         let rng: &dyn Rng = &SystemRng;
         let folder = parent.join(format!("strongroom-{}", rng.base62(16)));
-        let guard = Command::new("sh")
-            .args(["-c", GUARD, "sh"])
-            .arg(&folder)
-            .stdin(Stdio::piped())
-            .stdout(Stdio::null())
-            .stderr(Stdio::null())
-            // Ctrl-C ends what is in the foreground, and not this.
-            .process_group(0)
-            .spawn();
-        let guard = match guard {
-            Err(error) if error.kind() == ErrorKind::NotFound => None,
-            guard => Some(guard?),
-        };
+        let guard = platform::removal_guard(&folder)?;
         // From here on the guard is waited for, whatever fails.
         let scratch = Self { folder, guard };
-        DirBuilder::new().mode(0o700).create(&scratch.folder)?;
+        platform::create_directory(&scratch.folder, 0o700)?;
         Ok(scratch)
     }
 
@@ -71,9 +59,7 @@ impl Scratch {
     }
 
     pub(super) fn write(&self, text: &str) -> Result<(), Failure> {
-        let mut options = OpenOptions::new();
-        let mut file =
-            options.write(true).create(true).truncate(true).mode(0o600).open(self.file())?;
+        let mut file = platform::create_private_file(&self.file(), IfExists::Truncate)?;
         file.write_all(text.as_bytes())?;
         Ok(())
     }
@@ -92,16 +78,4 @@ impl Drop for Scratch {
     }
 }
 
-fn is_memory(folder: &Path) -> bool {
-    let found = rustix::fs::statfs(folder);
-    found.is_ok_and(|found| matches!(found.f_type, TMPFS | RAMFS))
-}
-
-/// Reads until its input ends, then removes the folder.
-const GUARD: &str = r#"trap '' HUP INT QUIT TERM; cat >/dev/null; rm -rf -- "$1""#;
-
 const FOLDERS: [&str; 2] = ["/dev/shm", "/run/shm"];
-
-/// As `statfs` names them (linux/magic.h).
-const TMPFS: i64 = 0x0102_1994;
-const RAMFS: i64 = 0x8584_58f6;

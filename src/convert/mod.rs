@@ -8,6 +8,7 @@ mod report;
 
 use std::fmt::Display;
 
+use strongroom_base::platform::{self, Needs};
 use strongroom_cli::{Failure, Io, MigrateArgs, MigrationProgress, Scratch};
 use strongroom_migrate::{Conversion, Report, convert};
 
@@ -20,6 +21,8 @@ use crate::registry::REGISTRY;
 /// Fails if the source cannot be read, or if `convert` would lose something that `-drop` does not
 /// name. No snapshot is left behind then.
 pub fn run(args: &MigrateArgs, io: &mut Io<'_>) -> Result<(), Failure> {
+    // Only `/proc` shows whether a server still writes to the source.
+    platform::require(Needs::Linux, "`operator migrate plan` or `convert`")?;
     let mut progress = MigrationProgress::new(args, io);
     let result = run_steps(args, io, &mut progress);
     progress.clear(io);

@@ -1,10 +1,10 @@
 //! The converted snapshot's file, which appears complete or not at all and never replaces another.
 
-use std::fs::{self, File, OpenOptions};
+use std::fs;
 use std::io;
-use std::os::unix::fs::OpenOptionsExt as _;
 use std::path::Path;
 
+use strongroom_base::platform::{self, IfExists};
 use strongroom_cli::Failure;
 use strongroom_migrate::Converted;
 
@@ -30,11 +30,7 @@ impl<'p> Output<'p> {
     /// Writes the snapshot in `scratch`, which is on the same file system, and then names it.
     pub(super) fn write(&self, scratch: &Path, converted: Converted) -> Result<(), Failure> {
         let partial = scratch.join("snapshot.partial");
-        OpenOptions::new()
-            .write(true)
-            .create_new(true)
-            .mode(0o600)
-            .open(&partial)
+        platform::create_private_file(&partial, IfExists::Fail)
             .and_then(|file| converted.export(&file))
             .and_then(|()| self.put_in_place(&partial))
             .map_err(|error| self.unwritten(&error))
@@ -46,7 +42,7 @@ impl<'p> Output<'p> {
             self.check_free()?;
             fs::rename(partial, self.0)?;
         }
-        File::open(self.directory())?.sync_all()
+        platform::sync_directory(self.directory())
     }
 
     fn check_free(&self) -> io::Result<()> {

@@ -41,7 +41,7 @@ impl fmt::Display for BoundAddress {
 /// Returns the system's error if the address cannot be bound.
 pub fn bind_tcp(address: SocketAddr) -> io::Result<TcpListener> {
     let socket = if address.is_ipv4() { TcpSocket::new_v4() } else { TcpSocket::new_v6() }?;
-    socket.set_reuseaddr(true)?;
+    strongroom_base::platform::allow_rebinding(&socket)?;
     socket.bind(address)?;
     socket.listen(BACKLOG)
 }

@@ -1,10 +1,9 @@
 //! Listens on a Unix socket.
 
 use std::io;
-use std::os::unix::fs::{FileTypeExt as _, PermissionsExt as _, chown};
 use std::path::{Path, PathBuf};
 
-use tokio::net::{UnixListener, UnixStream};
+use strongroom_base::platform::{self, Needs, SpecialKind, UnixListener, UnixStream};
 
 use super::settings::UnixSettings;
 
@@ -24,25 +23,21 @@ impl Drop for SocketFile {
 /// # Errors
 /// Fails if the user or group is unknown, or the path cannot be bound.
 pub async fn bind_unix(settings: &UnixSettings) -> io::Result<(UnixListener, SocketFile)> {
+    platform::require(Needs::Unix, "`listener \"unix\"`")?;
     // Before the socket is there, so that a wrong name leaves nothing behind.
     let user = settings.user.as_deref().map(|name| id(PASSWD, name)).transpose()?;
     let group = settings.group.as_deref().map(|name| id(GROUP, name)).transpose()?;
     remove_stale(&settings.path).await?;
     let listener = UnixListener::bind(&settings.path)?;
     let file = SocketFile(settings.path.clone());
-    if user.is_some() || group.is_some() {
-        chown(&settings.path, user, group)?;
-    }
-    if let Some(mode) = settings.mode {
-        std::fs::set_permissions(&settings.path, std::fs::Permissions::from_mode(mode))?;
-    }
+    platform::set_socket_access(&settings.path, user, group, settings.mode)?;
     Ok((listener, file))
 }
 
 /// Anything but a socket stays, and so does one that answers: binding then fails.
 async fn remove_stale(path: &Path) -> io::Result<()> {
-    let is_socket =
-        std::fs::symlink_metadata(path).is_ok_and(|entry| entry.file_type().is_socket());
+    let is_socket = std::fs::symlink_metadata(path)
+        .is_ok_and(|entry| platform::special_kind(&entry) == Some(SpecialKind::Socket));
     if !is_socket {
         return Ok(());
     }

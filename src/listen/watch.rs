@@ -1,9 +1,10 @@
 //! Reloads listener certificates when their files change, for tools that send no signal.
 
-use std::os::unix::fs::MetadataExt as _;
 use std::path::Path;
 use std::sync::Arc;
-use std::time::Duration;
+use std::time::{Duration, SystemTime};
+
+use strongroom_base::platform::{self, FileId};
 
 use crate::{BoundAddress, Tls};
 
@@ -17,7 +18,7 @@ struct Watched {
 }
 
 /// What changes with a file, or with the link that leads to it.
-type Stamp = (u64, i64, i64, u64);
+type Stamp = (u64, Option<SystemTime>, Option<FileId>);
 
 impl CertificateWatch {
     pub fn new(listeners: impl IntoIterator<Item = (BoundAddress, Arc<Tls>)>) -> Self {
@@ -66,7 +67,7 @@ fn stamps(tls: &Tls) -> Vec<Option<Stamp>> {
 
 fn stamp(path: &Path) -> Option<Stamp> {
     let file = std::fs::metadata(path).ok()?;
-    Some((file.size(), file.mtime(), file.mtime_nsec(), file.ino()))
+    Some((file.len(), file.modified().ok(), platform::file_id(path, &file)))
 }
 
 const PAUSE: Duration = Duration::from_secs(10);

@@ -4,7 +4,7 @@ use std::io;
 use std::path::Path;
 use std::time::Duration;
 
-use rustix::fs::{Access, access};
+use strongroom_base::platform;
 use strongroom_cli::Failure;
 use strongroom_server::{Notify, plain};
 use tokio::time::{Instant, sleep};
@@ -48,7 +48,7 @@ fn usable(path: &Path) -> io::Result<()> {
     if !path.metadata()?.is_dir() {
         return Err(io::Error::other("is not a directory"));
     }
-    Ok(access(path, Access::READ_OK | Access::WRITE_OK | Access::EXEC_OK)?)
+    platform::check_directory(path)
 }
 
 const PAUSE: Duration = Duration::from_millis(200);

@@ -2,12 +2,12 @@
 //! and unsealed automatically.
 
 use std::net::{SocketAddr, TcpListener};
-use std::os::unix::fs::DirBuilderExt as _;
 use std::path::{Path, PathBuf};
 use std::process::Stdio;
 use std::time::Duration;
 
 use serde_json::{Value, json};
+use strongroom_base::platform::{self, Needs, Recipient, Scope, Signal};
 use strongroom_base::rng::{Rng, SystemRng};
 use strongroom_base::secret::Secret;
 use strongroom_cli::{Env, Failure, Io, ServerArgs, store_token};
@@ -18,6 +18,7 @@ use tokio::time::{Instant, sleep};
 
 /// Returns when it was told to end, or when all three processes have.
 pub(super) async fn run(args: &ServerArgs, env: &Env, io: &mut Io<'_>) -> Result<(), Failure> {
+    platform::require(Needs::Unix, "-dev-three-node, which uses Raft storage,")?;
     let mut signals = Signals::new()?;
     let listen = args.dev_listen_address.as_deref().or_else(|| env.get("DEV_LISTEN_ADDRESS"));
     let listen = super::dev::address(listen.unwrap_or("127.0.0.1:8200"))?;
@@ -58,7 +59,7 @@ impl TempDirectory {
     fn make() -> Result<Self, Failure> {
         let rng: &dyn Rng = &SystemRng;
         let folder = std::env::temp_dir().join(format!("strongroom-dev-{}", rng.base62(12)));
-        let made = std::fs::DirBuilder::new().mode(0o700).create(&folder);
+        let made = platform::create_directory(&folder, 0o700);
         made.map_err(|error| Failure::local(format!("{}: {error}", folder.display())))?;
         Ok(Self(folder))
     }
@@ -81,6 +82,7 @@ struct Node {
     configuration: PathBuf,
     log: PathBuf,
     process: Option<Child>,
+    recipient: Recipient,
 }
 
 struct Opened {
@@ -103,7 +105,8 @@ impl Cluster {
             std::fs::write(&configuration, text.to_string())?;
             let log = folder.join(format!("{name}.log"));
             let errors = std::fs::File::create(&log)?;
-            let process = Command::new(&program)
+            let mut command = Command::new(&program);
+            command
                 .arg("server")
                 .arg(format!("-config={}", configuration.display()))
                 .args(args.log.log_level.iter().map(|level| format!("-log-level={level}")))
@@ -111,11 +114,17 @@ impl Cluster {
                 .stdin(Stdio::null())
                 .stdout(Stdio::null())
                 .stderr(Stdio::from(errors))
-                .kill_on_drop(true)
-                // Ctrl-C is for this process alone, which ends the others in order.
-                .process_group(0)
-                .spawn()?;
-            nodes.push(Node { name, address, configuration, log, process: Some(process) });
+                .kill_on_drop(true);
+            // Ctrl-C is for this process alone, which ends the others in order.
+            let (process, recipient) = Recipient::spawn(&mut command, Scope::Group)?;
+            nodes.push(Node {
+                name,
+                address,
+                configuration,
+                log,
+                process: Some(process),
+                recipient,
+            });
         }
         Ok(Self { nodes })
     }
@@ -263,10 +272,9 @@ impl Cluster {
             let Some(process) = &mut node.process else {
                 continue;
             };
-            let id = process.id().and_then(|id| i32::try_from(id).ok());
-            if let Some(id) = id.and_then(rustix::process::Pid::from_raw) {
+            if process.id().is_some() {
                 // It may have ended meanwhile.
-                let _ended = rustix::process::kill_process(id, rustix::process::Signal::TERM);
+                drop(node.recipient.signal(Signal::SIGTERM));
             }
             drop(tokio::time::timeout(STOP_TIME, process.wait()).await);
         }

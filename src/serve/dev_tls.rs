@@ -1,9 +1,8 @@
 //! Generates the CA and the server certificate for `-dev-tls`.
 
-use std::fs::{self, DirBuilder, OpenOptions};
+use std::fs;
 use std::io::{self, Write as _};
 use std::net::{IpAddr, SocketAddr};
-use std::os::unix::fs::{DirBuilderExt as _, OpenOptionsExt as _};
 use std::path::{Path, PathBuf};
 
 use rcgen::{
@@ -11,6 +10,7 @@ use rcgen::{
     KeyPair, KeyUsagePurpose, SanType,
 };
 use strongroom_base::clock::Clock;
+use strongroom_base::platform::{self, IfExists};
 use strongroom_base::rng::Rng;
 use strongroom_cli::Failure;
 use time::OffsetDateTime;
@@ -45,9 +45,12 @@ impl DevTls {
             Failure::local(format!("-dev-tls: {}: {error}", files.folder.display()))
         };
         // One made among everyone's temporary files must not have been there before.
-        let builder = &mut DirBuilder::new();
-        builder.mode(0o700).recursive(!files.is_temporary);
-        builder.create(&files.folder).map_err(wrong)?;
+        let create = if files.is_temporary {
+            platform::create_directory
+        } else {
+            platform::create_directories
+        };
+        create(&files.folder, 0o700).map_err(wrong)?;
         let made = certificates(listen, names, clock)
             .map_err(|error| Failure::local(format!("-dev-tls: {error}")))?;
         for (path, text, mode) in [
@@ -136,7 +139,7 @@ fn write(path: &Path, text: &str, mode: u32) -> io::Result<()> {
         Err(error) if error.kind() != io::ErrorKind::NotFound => return Err(error),
         _ => {}
     }
-    let mut file = OpenOptions::new().write(true).create_new(true).mode(mode).open(path)?;
+    let mut file = platform::create_file(path, IfExists::Fail, mode)?;
     file.write_all(text.as_bytes())
 }
 

@@ -1,8 +1,7 @@
 //! A log file that is rotated by size or age.
 
-use std::fs::{self, File, OpenOptions};
+use std::fs::{self, File};
 use std::io::{self, Write as _};
-use std::os::unix::fs::OpenOptionsExt as _;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
@@ -10,6 +9,7 @@ use std::time::Duration;
 use parking_lot::{Mutex, MutexGuard};
 use strongroom_base::clock::{Clock, Timestamp};
 use strongroom_base::log_rotation;
+use strongroom_base::platform::{self, IfExists};
 
 /// When a file is put aside, and how many stay.
 #[derive(Clone, Copy, Debug, Default, Eq, PartialEq)]
@@ -92,7 +92,7 @@ impl LogFile {
 
 fn open(path: &Path, now: Timestamp) -> io::Result<Open> {
     // Readable by a group, which programs that ship logs are put into; as Vault does.
-    let file = OpenOptions::new().append(true).create(true).mode(0o640).open(path)?;
+    let file = platform::create_file(path, IfExists::Append, 0o640)?;
     let bytes = file.metadata()?.len();
     Ok(Open { file, bytes, since: now })
 }

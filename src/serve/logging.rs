@@ -2,12 +2,12 @@
 
 use std::fs::File;
 use std::io::{self, Write as _};
-use std::os::fd::AsFd as _;
 use std::path::PathBuf;
 use std::sync::Arc;
 
 use strongroom_base::clock::SystemClock;
 use strongroom_base::duration::SignedDuration;
+use strongroom_base::platform;
 use strongroom_cli::{Env, Failure, LogFlags, ServerArgs};
 use strongroom_config::{Config, LogFormat, LogLevel};
 use strongroom_server::{WatchFilter, WatchLayer, directives, log, word};
@@ -126,10 +126,10 @@ impl Logging {
         let file = file.transpose()?;
         let console = match options.to_standard_output {
             // Not `Stdout`, which the command that runs the server has locked.
-            true => io::stdout().as_fd().try_clone_to_owned()?,
-            false => io::stderr().as_fd().try_clone_to_owned()?,
+            true => platform::duplicate(&io::stdout())?,
+            false => platform::duplicate(&io::stderr())?,
         };
-        let sink = Sink::start(File::from(console), file.clone())?;
+        let sink = Sink::start(console, file.clone())?;
         let from_environment = EnvFilter::try_from_default_env().ok();
         let is_level_fixed = options.is_level_fixed || from_environment.is_some();
         let filter = from_environment.unwrap_or_else(|| EnvFilter::new(directives(options.level)));

@@ -17,8 +17,8 @@ use std::sync::Arc;
 pub use agent::run as run_agent;
 use logging::{LogOptions, Logging};
 use pid_file::PidFile;
-use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
 use strongroom_base::crypto::{LockedKey, memory_is_locked};
+use strongroom_base::platform::{self, Needs};
 use strongroom_base::rng::SystemRng;
 use strongroom_cli::{Env, Failure, Io, ServerArgs};
 use strongroom_config::Interface;
@@ -36,7 +36,8 @@ pub fn run(args: &ServerArgs, env: &Env, io: &mut Io<'_>) -> Result<(), Failure>
     // As in Vault, the flags that choose a kind of development server imply `-dev`.
     let is_dev = args.dev || args.dev_tls || args.dev_kv_v1 || args.dev_three_node;
     refuse_unused_flags(args, is_dev)?;
-    raise_file_limit();
+    // Every connection is a file. What is not granted shows when one cannot be accepted.
+    platform::raise_open_file_limit();
     strongroom_base::allocator::keep_pages_small();
     strongroom_base::allocator::keep_freed_pages();
     let runtime = strongroom_base::threads::runtime()
@@ -133,6 +134,8 @@ async fn run_node(args: &ServerArgs, env: &Env, io: &mut Io<'_>) -> Result<(), F
 
 async fn start(config: &Config, notify: &Notify) -> Result<Running, Failure> {
     if let Storage::Raft(raft) = &config.settings.storage {
+        // Windows cannot make a rename durable, or remove a file that is mapped.
+        platform::require(Needs::Unix, "`storage` other than \"inmem\"")?;
         data_directory::wait_for(&raft.path, raft.path_wait, notify).await?;
     }
     notify.status("starting: reading the log");
@@ -179,13 +182,6 @@ fn reload(logging: &Logging, loaded: Result<Loaded, Failure>, apply: impl FnOnce
         Ok(Err(errors)) => tracing::error!(%errors, "failed to reload the configuration"),
         Err(failure) => tracing::error!("{}", failure.message),
     }
-}
-
-/// Every connection is a file, and the usual limit dates from programs that could not have more.
-fn raise_file_limit() {
-    let limit = getrlimit(Resource::Nofile);
-    // What is not granted shows where a connection cannot be accepted.
-    let _raised = setrlimit(Resource::Nofile, Rlimit { current: limit.maximum, ..limit });
 }
 
 /// Tries it out: whether a page may be locked depends on more than a limit.

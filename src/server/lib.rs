@@ -15,6 +15,8 @@
 //! - `observe`, [`cluster`], [`http`] and [`kms`] provide logging, node-to-node connections,
 //!   listeners and auto-unseal key services.
 
+#![forbid(unsafe_code)]
+
 pub mod cluster;
 mod control;
 mod dispatch;
@@ -61,6 +63,7 @@ pub use seal::auto_unseal::open_seals;
 pub use seal::keys::{maintain_keys, run_seal_migration};
 pub use seal::manager::{SealManager, run_auto_unseal, watch_seals};
 use strongroom_base::clock::Clock;
+pub use strongroom_base::platform::host_name;
 use strongroom_base::rng::Rng;
 use strongroom_base::telemetry::Telemetry;
 use strongroom_core::audit::{Broker, Rules};
@@ -173,11 +176,6 @@ impl Node {
 
 /// How many requests may wait for a leader. The listener bounds the memory that they hold.
 const HELD_MAX: usize = 4096;
-
-/// Returns this machine's host name, or an empty string if it is not UTF-8.
-pub fn host_name() -> String {
-    rustix::system::uname().nodename().to_str().unwrap_or_default().to_owned()
-}
 
 /// Returns an I/O error's text without the error number, such as `address in use`.
 pub fn plain(error: &std::io::Error) -> String {

@@ -17,13 +17,23 @@ const MAY_BE_UNSAFE: &[&str] = &[
     "src/allocator/tests.rs",
     "src/base/allocator/stack.rs",
     "src/base/allocator/tests.rs",
-    "src/server/cluster/liveness.rs",
     "src/base/crypto/hash/tests.rs",
     "src/base/crypto/memory.rs",
+    "src/base/platform/linux.rs",
+    "src/base/platform/not_linux.rs",
+    "src/base/platform/unix/memory.rs",
+    "src/base/platform/unix/signals.rs",
+    "src/base/platform/unix/system.rs",
+    "src/base/platform/windows/acl.rs",
+    "src/base/platform/windows/files.rs",
+    "src/base/platform/windows/memory.rs",
+    "src/base/platform/windows/mod.rs",
+    "src/base/platform/windows/process.rs",
+    "src/base/platform/windows/system.rs",
+    "src/base/platform/windows/terminal.rs",
     "src/engines/transit/rsa.rs",
     "src/base/secret/tests.rs",
     "src/storage/store/state/lmdb.rs",
-    "src/storage/store/vfs/disk.rs",
 ];
 
 const FILE_LINES_MAX: usize = 600;
@@ -31,12 +41,48 @@ const FILE_LINES_MAX: usize = 600;
 #[test]
 fn threads_are_started_in_one_place() {
     for (file, text) in sources() {
-        let is_free =
-            is_in(&file, &["src/cli", "src/base/threads", "src/base/threads.rs"]) || is_test(&file);
+        // On Windows, `run_main` replaces the first thread, whose stack is not wiped either.
+        let free = [
+            "src/cli",
+            "src/base/threads",
+            "src/base/threads.rs",
+            "src/base/platform/windows/system.rs",
+        ];
+        let is_free = is_in(&file, &free) || is_test(&file);
         for way in ["thread::Builder", "thread::spawn", "new_multi_thread"] {
             assert!(
                 is_free || !text.contains(way),
                 "{}: use `crate::threads`, not `{way}`: its stack would not be wiped",
+                file.display(),
+            );
+        }
+    }
+}
+
+/// Only `tests/platforms` compiles for other systems, and it is not part of the gate.
+#[test]
+fn only_the_platform_module_uses_an_operating_systems_own_interfaces() {
+    let signs = [
+        "std::os::",
+        "libc::",
+        "nix::",
+        "rustix::",
+        "signal_hook",
+        "signal::unix",
+        "windows_sys",
+        "net::Unix",
+    ];
+    for (file, text) in sources() {
+        // `operator diagnose` is compiled only on Linux, as are the tests.
+        if is_in(&file, &["src/base/platform", "src/diagnose"]) || is_test(&file) {
+            continue;
+        }
+        let product = text.split("#[cfg(test)]\nmod tests {").next().unwrap();
+        for sign in signs {
+            let is_word = |(at, _)| !product[..at].ends_with(char::is_alphanumeric);
+            assert!(
+                !product.match_indices(sign).any(is_word),
+                "{}: use `strongroom_base::platform`, not `{sign}`",
                 file.display(),
             );
         }

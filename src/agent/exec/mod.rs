@@ -5,18 +5,17 @@ mod config;
 mod group;
 mod plan;
 mod process;
-mod signals;
 mod supervisor;
 #[cfg(test)]
 mod tests;
 mod variables;
 
-use std::fs::{File, OpenOptions};
-use std::os::unix::fs::OpenOptionsExt as _;
+use std::fs::File;
 use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
 
+use strongroom_base::platform::{self, IfExists};
 use strongroom_base::secret::Secret;
 use strongroom_client::{Client, Request};
 use strongroom_config::env;
@@ -27,7 +26,6 @@ pub use self::plan::Plan;
 pub(crate) use self::process::Process;
 use self::process::Program;
 pub use self::process::{CommandLine, StopSignal};
-use self::signals::Signals;
 use self::supervisor::{Control, Supervisor};
 use self::variables::Variables;
 use crate::Shutdown;
@@ -68,7 +66,7 @@ pub async fn supervise(
 /// # Errors
 /// Fails if a secret cannot be fetched or used at the start, or the command cannot be started.
 pub async fn run(plan: Plan, command: CommandLine, client: Arc<Client>) -> Result<u8, Error> {
-    let signals = Signals::listen()
+    let signals = platform::ForwardedSignals::listen()
         .map_err(|cause| Error::Program { program: command.name().to_owned(), cause })?;
     let token = client.config().token.as_ref().map_or("", |token| token.expose().as_str());
     let mut overrides = Vec::new();
@@ -139,7 +137,7 @@ async fn look_up_token(client: &Client) -> Option<(Instant, Grant)> {
 }
 
 fn open_log(path: &Path) -> Result<File, Error> {
-    let file = OpenOptions::new().append(true).create(true).mode(0o644).open(path);
+    let file = platform::create_file(path, IfExists::Append, 0o644);
     file.map_err(|error| Error::Render(format!("cannot open {}: {error}", path.display())))
 }
 

@@ -2,12 +2,11 @@
 
 use std::fs::File;
 use std::io;
-use std::os::unix::process::ExitStatusExt as _;
 use std::str::FromStr;
+use std::sync::Arc;
 use std::time::Duration;
 
-use nix::sys::signal::{Signal, kill, killpg};
-use nix::unistd::Pid;
+use strongroom_base::platform::{self, Recipient, Scope, Signal};
 use strongroom_base::secret::Secret;
 use strongroom_config::stanza::{Invalid, Reader, Scalar};
 use strongroom_config::syntax::Value;
@@ -21,7 +20,7 @@ use super::variables::Environment;
 pub enum CommandLine {
     /// A program and its arguments.
     Direct(String, Vec<String>),
-    /// A line for `sh -c`.
+    /// A line for the system's shell.
     Shell(String),
 }
 
@@ -43,7 +42,7 @@ pub(super) struct Program {
 /// A child process, which is killed if it is dropped while it runs.
 pub(crate) struct Process {
     child: Child,
-    leads_group: bool,
+    recipient: Arc<Recipient>,
     /// Set while the rest of its group has to end with it.
     group: Option<Group>,
 }
@@ -61,13 +60,14 @@ impl CommandLine {
     }
 
     pub(crate) fn command(&self) -> Command {
-        let (program, arguments) = match self {
-            Self::Direct(program, arguments) => (program.as_str(), arguments.clone()),
-            Self::Shell(line) => ("/bin/sh", vec!["-c".to_owned(), line.clone()]),
-        };
-        let mut command = Command::new(program);
-        command.args(arguments);
-        command
+        match self {
+            Self::Direct(program, arguments) => {
+                let mut command = Command::new(program);
+                command.args(arguments);
+                command
+            }
+            Self::Shell(line) => platform::shell(line).into(),
+        }
     }
 }
 
@@ -132,16 +132,12 @@ impl Program {
             // A shell does not pass signals on to what it has started.
             CommandLine::Shell(_) => {
                 let mut process = Process::spawn_in_group(&mut command)?;
-                process.group =
-                    process.id().map(|id| Group::new(id, self.stop_signal, self.stop_timeout));
+                let members = Arc::clone(&process.recipient);
+                process.group = Some(Group::new(members, self.stop_signal, self.stop_timeout));
                 Ok(process)
             }
             // Outside our process group, the program could not use the terminal.
-            CommandLine::Direct(..) => Ok(Process {
-                child: command.kill_on_drop(true).spawn()?,
-                leads_group: false,
-                group: None,
-            }),
+            CommandLine::Direct(..) => Process::spawn(&mut command, Scope::Process),
         }
     }
 }
@@ -149,11 +145,12 @@ impl Program {
 impl Process {
     /// Starts a process in a group of its own, to all of which signals are sent.
     pub(crate) fn spawn_in_group(command: &mut Command) -> io::Result<Self> {
-        Ok(Self {
-            child: command.process_group(0).kill_on_drop(true).spawn()?,
-            leads_group: true,
-            group: None,
-        })
+        Self::spawn(command, Scope::Group)
+    }
+
+    fn spawn(command: &mut Command, scope: Scope) -> io::Result<Self> {
+        let (child, recipient) = Recipient::spawn(command.kill_on_drop(true), scope)?;
+        Ok(Self { child, recipient: Arc::new(recipient), group: None })
     }
 
     /// Sends a signal, unless the process has been waited for and its ID may be another's.
@@ -161,9 +158,8 @@ impl Process {
         if let Some(group) = &mut self.group {
             return group.signal(signal);
         }
-        let Some(id) = self.id() else { return };
-        let sent = if self.leads_group { killpg(id, signal) } else { kill(id, signal) };
-        if let Err(error) = sent {
+        let Some(id) = self.child.id() else { return };
+        if let Err(error) = self.recipient.signal(signal) {
             tracing::debug!("cannot send {signal} to process {id}: {error}");
         }
     }
@@ -177,12 +173,8 @@ impl Process {
         }
         Ok(match status.code() {
             Some(code) => u8::try_from(code).unwrap_or(u8::MAX),
-            None => status_of_signal(status.signal().unwrap_or_default()),
+            None => status_of_signal(platform::ending_signal(status).unwrap_or_default()),
         })
-    }
-
-    fn id(&self) -> Option<Pid> {
-        self.child.id().and_then(|id| i32::try_from(id).ok()).map(Pid::from_raw)
     }
 }
 

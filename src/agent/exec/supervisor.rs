@@ -6,11 +6,10 @@
 use std::io;
 use std::time::Duration;
 
-use nix::sys::signal::Signal;
+use strongroom_base::platform::{ForwardedSignals, Received, Signal};
 use tokio::time::Instant;
 
 use super::process::{Process, Program, status_of_signal};
-use super::signals::{Received, Signals};
 use super::variables::{Environment, Variables};
 use crate::Shutdown;
 use crate::render::{Error, Source, tolerate};
@@ -21,7 +20,7 @@ pub(super) enum Control<'a> {
     /// The agent's shutdown and configuration.
     Agent { source: Source<'a>, shutdown: &'a Shutdown },
     /// The signals of `run`, which fails fast until the program has started, and never afterwards.
-    Terminal(Signals),
+    Terminal(ForwardedSignals),
 }
 
 pub(super) struct Supervisor {

@@ -5,9 +5,9 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::ffi::OsString;
-use std::os::unix::ffi::OsStringExt as _;
 
 use serde_json::{Map, Value};
+use strongroom_base::platform;
 
 use crate::render::{Compiled, Live, SideFiles};
 use crate::template::Dependency;
@@ -170,7 +170,9 @@ fn checked(name: &str, value: Vec<u8>) -> Result<OsString, String> {
     if name.len() + value.len() + 2 > VARIABLE_BYTES_MAX {
         return Err(format!("the value of {name} exceeds a variable's {VARIABLE_BYTES_MAX} bytes"));
     }
-    Ok(OsString::from_vec(value))
+    platform::os_string(value).ok_or_else(|| {
+        format!("the value of {name} is not UTF-8, as a variable on this system must be")
+    })
 }
 
 /// Linux's limit for a name, `=`, the value and its terminator.

@@ -1,3 +1,5 @@
+use std::os::unix::fs::PermissionsExt as _;
+
 use super::*;
 
 const ACCESS: Access = Access { mode: 0o660, owner: None, group: None };

@@ -14,6 +14,7 @@ use hyper::upgrade::OnUpgrade;
 use hyper_util::rt::{TokioExecutor, TokioIo, TokioTimer};
 use parking_lot::Mutex;
 use strongroom_base::clock::SystemClock;
+use strongroom_base::platform;
 use strongroom_listen::{
     BoundAddress, SocketFile, Tls, TlsSettings, UnixSettings, bind_tcp, bind_unix,
 };
@@ -46,7 +47,7 @@ pub(super) struct Listener {
 
 enum Socket {
     Tcp(tokio::net::TcpListener),
-    Unix { socket: tokio::net::UnixListener, _file: SocketFile },
+    Unix { socket: platform::UnixListener, _file: SocketFile },
 }
 
 trait Duplex: AsyncRead + AsyncWrite + Send + Unpin {}

@@ -3,6 +3,7 @@
 use hyper::StatusCode;
 use hyper::header::{CONTENT_TYPE, HeaderValue};
 use strongroom_base::clock::{Clock as _, SystemClock};
+use strongroom_base::platform::host_name;
 use strongroom_base::telemetry::{Settings, Telemetry};
 
 use super::message::{Reply, Request};
@@ -48,10 +49,6 @@ impl Metrics {
 
 pub(super) fn count(name: &'static str) {
     metrics::counter!(name).increment(1);
-}
-
-fn host_name() -> String {
-    rustix::system::uname().nodename().to_string_lossy().into_owned()
 }
 
 /// Responses with a status below 400.

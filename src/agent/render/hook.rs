@@ -5,8 +5,8 @@ use std::process::Stdio;
 use std::sync::Arc;
 use std::time::Duration;
 
-use nix::sys::signal::Signal;
 use strongroom_base::duration::go_duration;
+use strongroom_base::platform::Signal;
 use tokio::task::JoinSet;
 use tokio::time::timeout;
 

@@ -1,14 +1,10 @@
 //! Writes rendered text to its destination, and performs the calls of `writeToFile`.
 
-use std::fs::{self, DirBuilder, OpenOptions, Permissions};
+use std::fs;
 use std::io::{self, Read as _, Write as _};
-use std::os::unix::fs::{
-    DirBuilderExt as _, MetadataExt as _, OpenOptionsExt as _, PermissionsExt as _, fchown,
-};
 use std::path::{Path, PathBuf};
 
-use nix::libc::O_NOFOLLOW;
-use nix::unistd::{Group, User};
+use strongroom_base::platform;
 
 use crate::file::{self, Access};
 use crate::template::FileWrite;
@@ -39,8 +35,7 @@ impl Target {
             Err(error) if error.kind() == io::ErrorKind::NotFound => return self.create(text),
             Err(error) => return Err(error),
         };
-        let before =
-            Access { mode: old.mode() & 0o7777, owner: Some(old.uid()), group: Some(old.gid()) };
+        let before = platform::access_of(&old);
         let wanted = Access {
             mode: self.mode.unwrap_or(before.mode),
             owner: self.owner.or(before.owner),
@@ -164,34 +159,31 @@ fn write_side_file(write: &FileWrite, sandbox: Option<&Path>) -> io::Result<bool
     }
     create_parent(&path)?;
     // Through a link, another file would get the secret, the owner and the mode.
-    let mut options = OpenOptions::new();
-    let mut file =
-        options.append(true).create(true).mode(0o600).custom_flags(O_NOFOLLOW).open(path)?;
-    fchown(&file, owner, group)?;
-    file.set_permissions(Permissions::from_mode(write.mode))?;
+    let mut file = platform::append_unless_link(&path)?;
+    platform::set_owner(&file, owner, group)?;
+    platform::set_mode(&file, write.mode)?;
     file.write_all(&write.contents).map(|()| true)
 }
 
 /// Through a symbolic link, a backup would copy any file that the agent can read.
 fn read_unless_link(path: &Path) -> io::Result<Vec<u8>> {
     let mut text = Vec::new();
-    OpenOptions::new().read(true).custom_flags(O_NOFOLLOW).open(path)?.read_to_end(&mut text)?;
+    platform::open_unless_link(path)?.read_to_end(&mut text)?;
     Ok(text)
 }
 
 fn create_parent(path: &Path) -> io::Result<()> {
-    path.parent()
-        .map_or(Ok(()), |parent| DirBuilder::new().recursive(true).mode(0o755).create(parent))
+    path.parent().map_or(Ok(()), |parent| platform::create_directories(parent, 0o755))
 }
 
 /// Resolves a user's name or number. An empty name is `None`.
 pub(super) fn user_id(name: &str) -> io::Result<Option<u32>> {
-    resolve("user", name, |name| Ok(User::from_name(name)?.map(|user| user.uid.as_raw())))
+    resolve("user", name, platform::user_id)
 }
 
 /// Resolves a group's name or number. An empty name is `None`.
 pub(super) fn group_id(name: &str) -> io::Result<Option<u32>> {
-    resolve("group", name, |name| Ok(Group::from_name(name)?.map(|group| group.gid.as_raw())))
+    resolve("group", name, platform::group_id)
 }
 
 fn resolve(
@@ -206,5 +198,5 @@ fn resolve(
     id.map(Some).ok_or_else(|| io::Error::other(format!("there is no {kind} {name:?}")))
 }
 
-/// The mode of a new file, as in Vault.
-const MODE_DEFAULT: u32 = 0o644;
+/// The mode of a new file, as in Vault, as far as the system can grant it.
+const MODE_DEFAULT: u32 = 0o644 & platform::MODE_BITS;

@@ -1,9 +1,10 @@
 //! Stores snapshots in a directory of this node.
 
-use std::fs::{self, DirBuilder, File};
+use std::fs;
 use std::io::ErrorKind;
-use std::os::unix::fs::DirBuilderExt as _;
 use std::path::{Path, PathBuf};
+
+use strongroom_base::platform;
 
 use super::{DestinationError, WriteArchive, Written};
 
@@ -39,7 +40,7 @@ impl Folder {
     /// Beside its place first, so that nobody finds half of it there.
     pub(super) fn save(&self, name: &str, write: WriteArchive) -> Result<u64, DestinationError> {
         let folder = &self.path;
-        let made = DirBuilder::new().recursive(true).mode(0o700).create(folder);
+        let made = platform::create_directories(folder, 0o700);
         made.map_err(DestinationError::file("create", folder))?;
         let left = self.space_left()?;
         let beside = self.beside(name);
@@ -107,7 +108,7 @@ impl Folder {
 }
 
 fn sync(folder: &Path) -> Result<(), DestinationError> {
-    let synced = File::open(folder).and_then(|folder| folder.sync_all());
+    let synced = platform::sync_directory(folder);
     synced.map_err(DestinationError::file("sync", folder))
 }
 

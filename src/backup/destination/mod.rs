@@ -10,11 +10,11 @@ mod storage;
 
 use std::fs::File;
 use std::io::{self, BufReader, BufWriter, Write};
-use std::os::unix::fs::OpenOptionsExt as _;
 use std::path::{Path, PathBuf};
 
 use folder::Folder;
 pub use storage::{AzureAuth, AzureBlob, Gcs, S3, Storage};
+use strongroom_base::platform::{self, IfExists};
 use strongroom_providers::Environment;
 use strongroom_storage::store::Paced;
 
@@ -190,9 +190,8 @@ struct Written {
 
 impl Written {
     fn new(file: &Path, bytes_max: u64, write: WriteArchive) -> Result<Self, DestinationError> {
-        let mut options = File::options();
-        let options = options.write(true).create(true).truncate(true).mode(0o600);
-        let output = options.open(file).map_err(DestinationError::file("create", file))?;
+        let output = platform::create_private_file(file, IfExists::Truncate)
+            .map_err(DestinationError::file("create", file))?;
         let mut output = Limited { output: BufWriter::new(Paced::new(output)), left: bytes_max };
         let written = write(&mut output).and_then(|()| output.output.flush());
         written.map_err(DestinationError::file("write", file))?;

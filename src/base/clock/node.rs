@@ -11,7 +11,7 @@
 //! The last two are kept as distances from the monotonic clock, so they change only when a
 //! method here says so.
 
-use std::sync::atomic::{AtomicI64, AtomicU64, Ordering::SeqCst};
+use std::sync::atomic::{AtomicI64, AtomicU64};
 use std::time::Duration;
 
 use parking_lot::{Mutex, MutexGuard};
@@ -307,11 +307,7 @@ impl Machine for SystemClock {
     }
 
     fn uptime(&self) -> Duration {
-        #[cfg(target_os = "linux")]
-        let id = rustix::time::ClockId::Boottime;
-        #[cfg(not(target_os = "linux"))]
-        let id = rustix::time::ClockId::Monotonic;
-        Duration::try_from(rustix::time::clock_gettime(id)).unwrap_or_default()
+        crate::platform::uptime()
     }
 }
 

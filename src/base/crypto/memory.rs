@@ -6,15 +6,12 @@
 use std::fmt;
 use std::io;
 use std::mem::MaybeUninit;
-use std::ptr::{self, NonNull};
+use std::ptr::NonNull;
 use std::sync::atomic::{AtomicBool, Ordering};
 
-use rustix::mm::{Advice, MapFlags, ProtFlags, madvise, mlock, mmap_anonymous, munmap};
-use rustix::process::{
-    DumpableBehavior, Resource, Rlimit, getrlimit, set_dumpable_behavior, setrlimit,
-};
 use zeroize::Zeroize as _;
 
+use crate::platform;
 use crate::rng::Rng;
 
 /// A 256-bit key in a page of its own: locked into memory, left out of core dumps, zeroed when
@@ -56,21 +53,15 @@ pub struct Locked<T> {
 impl<T> Locked<T> {
     pub fn new(value: T) -> Self {
         const { assert!(size_of::<T>() > 0 && align_of::<T>() <= PAGE_BYTES_MIN) };
-        let (bytes, protection) = (size_of::<T>(), ProtFlags::READ | ProtFlags::WRITE);
-        // SAFETY: without an address of ours, a new mapping touches no memory in use.
-        let page = unsafe { mmap_anonymous(ptr::null_mut(), bytes, protection, MapFlags::PRIVATE) };
-        let Some(page) = page.ok().and_then(|page| NonNull::new(page.cast::<T>())) else {
+        let Some(page) = platform::map_page(size_of::<T>()) else {
             IS_LOCKED.store(false, Ordering::Relaxed);
             return Self { value: Box::leak(Box::new(value)).into(), is_mapped: false };
         };
-        // SAFETY: the page is ours, whole, and both calls leave its contents as they are.
-        let locked = unsafe {
-            let advised = madvise(page.as_ptr().cast(), bytes, Advice::LinuxDontDump);
-            mlock(page.as_ptr().cast(), bytes).and(advised)
-        };
-        if locked.is_err() {
+        // SAFETY: it was just mapped with this length.
+        if !unsafe { platform::lock_page(page, size_of::<T>()) } {
             IS_LOCKED.store(false, Ordering::Relaxed);
         }
+        let page = page.cast::<T>();
         // SAFETY: it is large enough, aligned, and holds nothing yet.
         unsafe { page.write(value) };
         Self { value: page, is_mapped: true }
@@ -98,8 +89,8 @@ impl<T> Drop for Locked<T> {
         if self.is_mapped {
             // SAFETY: mapped by `new` with this length, and nothing points to it any more.
             // Unmapping unlocks.
-            let unmapped = unsafe { munmap(place.as_ptr().cast(), size_of::<T>()) };
-            debug_assert!(unmapped.is_ok(), "the mapping was ours");
+            let unmapped = unsafe { platform::unmap_page(place.cast(), size_of::<T>()) };
+            debug_assert!(unmapped, "the mapping was ours");
         } else {
             // SAFETY: leaked by `new` from a box of the same layout.
             drop(unsafe { Box::from_raw(place.as_ptr()) });
@@ -124,13 +115,7 @@ impl fmt::Debug for LockedKey {
 /// # Errors
 /// Where the system refuses to turn core dumps off.
 pub fn protect_process_memory() -> io::Result<()> {
-    setrlimit(Resource::Core, Rlimit { current: Some(0), maximum: Some(0) })?;
-    // Covers dumps through a pipe as well, which ignore the limit (core(5)).
-    set_dumpable_behavior(DumpableBehavior::NotDumpable)?;
-    let lockable = getrlimit(Resource::Memlock);
-    // What is not granted shows in `memory_is_locked` where it matters.
-    let _raised = setrlimit(Resource::Memlock, Rlimit { current: lockable.maximum, ..lockable });
-    Ok(())
+    platform::protect_process()
 }
 
 /// False once the system has refused to lock the page of a key, as with a small `RLIMIT_MEMLOCK`:

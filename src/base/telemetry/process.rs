@@ -1,7 +1,8 @@
 //! The operating system's statistics of this process, under the names that Prometheus clients use.
 
-use std::fs;
 use std::time::Duration;
+
+use crate::platform;
 
 /// Sets `process_*`, and Vault's `runtime.*` as far as they mean something here.
 pub(super) fn gauges() {
@@ -25,7 +26,7 @@ pub(super) fn gauges() {
 
 /// Since the process began.
 pub(super) fn uptime() -> Option<Duration> {
-    let up = fs::read_to_string("/proc/uptime").ok()?;
+    let up = platform::read_kernel_file("/proc/uptime")?;
     let up: f64 = up.split_ascii_whitespace().next()?.parse().ok()?;
     Duration::try_from_secs_f64((up - start_after_boot()?).max(0.0)).ok()
 }
@@ -39,7 +40,7 @@ struct Status {
 
 impl Status {
     fn read() -> Option<Self> {
-        let text = fs::read_to_string("/proc/self/status").ok()?;
+        let text = platform::read_kernel_file("/proc/self/status")?;
         let number = |name: &str| {
             let line = text.lines().find_map(|line| line.strip_prefix(name))?;
             line.trim_start_matches(':').split_ascii_whitespace().next()?.parse::<f64>().ok()
@@ -55,12 +56,12 @@ impl Status {
 
 #[expect(clippy::cast_precision_loss, reason = "files are fewer than 2^52")]
 fn open_files() -> Option<f64> {
-    Some(fs::read_dir("/proc/self/fd").ok()?.count() as f64)
+    Some(platform::open_file_count()? as f64)
 }
 
 /// The fields after the name, which may hold spaces: the first is number 3 of `proc(5)`.
 fn stat(number: usize) -> Option<f64> {
-    let text = fs::read_to_string("/proc/self/stat").ok()?;
+    let text = platform::read_kernel_file("/proc/self/stat")?;
     let (_, fields) = text.rsplit_once(')')?;
     fields.split_ascii_whitespace().nth(number.checked_sub(3)?)?.parse().ok()
 }
@@ -75,7 +76,7 @@ fn start_after_boot() -> Option<f64> {
 
 /// Since the Unix epoch.
 fn start_seconds() -> Option<f64> {
-    let text = fs::read_to_string("/proc/stat").ok()?;
+    let text = platform::read_kernel_file("/proc/stat")?;
     let boot = text.lines().find_map(|line| line.strip_prefix("btime "))?;
     Some(boot.trim().parse::<f64>().ok()? + start_after_boot()?)
 }

@@ -1,7 +1,8 @@
 //! The system's CA store, which is found as Go finds it.
 //!
 //! The store consists of one bundle and every file in a list of directories. `SSL_CERT_FILE`
-//! replaces the bundle, and `SSL_CERT_DIR` replaces the list.
+//! replaces the bundle, and `SSL_CERT_DIR` replaces the list. macOS and Windows have neither by
+//! default, and their own store is used unless one of the variables is set.
 
 use std::collections::BTreeSet;
 use std::ffi::OsString;
@@ -13,6 +14,7 @@ use rustls::pki_types::CertificateDer;
 use rustls::pki_types::pem::PemObject as _;
 
 use super::Anchors;
+use crate::platform;
 
 /// Returns the system's CAs, or `None` if it has none.
 ///
@@ -22,7 +24,10 @@ pub(super) fn anchors() -> Option<&'static Anchors> {
     static ANCHORS: OnceLock<Anchors> = OnceLock::new();
     ANCHORS.get().or_else(|| {
         let variable = |name: &str| env::var_os(name).filter(|value| !value.is_empty());
-        let found = read(variable("SSL_CERT_FILE"), variable("SSL_CERT_DIR"));
+        let found = match (variable("SSL_CERT_FILE"), variable("SSL_CERT_DIR")) {
+            (None, None) => [read(None, None), platform::native_certificates()].concat(),
+            (bundle, directories) => read(bundle, directories),
+        };
         (!found.is_empty()).then(|| ANCHORS.get_or_init(|| Anchors::parsable(found)))
     })
 }
@@ -31,9 +36,9 @@ pub(super) fn anchors() -> Option<&'static Anchors> {
 fn read(bundle: Option<OsString>, directories: Option<OsString>) -> Vec<CertificateDer<'static>> {
     let bundle = match bundle {
         Some(path) => fs::read(path).ok(),
-        None => BUNDLES.iter().find_map(|path| fs::read(path).ok()),
+        None => platform::CA_BUNDLES.iter().find_map(|path| fs::read(path).ok()),
     };
-    let directories = directories.unwrap_or_else(|| DIRECTORIES.into());
+    let directories = directories.unwrap_or_else(|| platform::CA_DIRECTORIES.into());
     let entries = env::split_paths(&directories).filter_map(|path| fs::read_dir(path).ok());
     let files: BTreeSet<PathBuf> = entries
         .flatten()
@@ -46,18 +51,6 @@ fn read(bundle: Option<OsString>, directories: Option<OsString>) -> Vec<Certific
     }
     found.into_iter().map(CertificateDer::from).collect()
 }
-
-/// The first of these that exists is the default bundle.
-const BUNDLES: [&str; 6] = [
-    "/etc/ssl/certs/ca-certificates.crt",
-    "/etc/pki/tls/certs/ca-bundle.crt",
-    "/etc/ssl/ca-bundle.pem",
-    "/etc/pki/tls/cacert.pem",
-    "/etc/pki/ca-trust/extracted/pem/tls-ca-bundle.pem",
-    "/etc/ssl/cert.pem",
-];
-
-const DIRECTORIES: &str = "/etc/ssl/certs:/etc/pki/tls/certs";
 
 #[cfg(test)]
 mod tests;

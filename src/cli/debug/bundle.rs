@@ -1,13 +1,13 @@
 //! Writes the captured data to an archive or a directory.
 
-use std::fs::{self, DirBuilder};
+use std::fs;
 use std::io::{self, Write as _};
-use std::os::unix::fs::DirBuilderExt as _;
 use std::path::{Path, PathBuf};
 
 use flate2::Compression;
 use flate2::write::GzEncoder;
 use serde_json::{Value, json};
+use strongroom_base::platform;
 
 use super::capture::Captures;
 use crate::failure::Failure;
@@ -89,7 +89,7 @@ impl Bundle {
     }
 
     fn folder(&self, files: &[(String, Vec<u8>)]) -> io::Result<()> {
-        DirBuilder::new().mode(0o700).create(&self.path)?;
+        platform::create_directory(&self.path, 0o700)?;
         for (name, bytes) in files {
             private_file::create(&self.path.join(name))?.write_all(bytes)?;
         }

@@ -5,7 +5,7 @@
 
 use std::net::{IpAddr, ToSocketAddrs as _};
 
-use nix::unistd::{Uid, User};
+use strongroom_base::platform;
 use strongroom_base::text::percent_decode;
 
 use crate::failure::Failure;
@@ -50,8 +50,7 @@ impl Destination {
 
     /// Returns the remote user, which by default has the name of the local one.
     pub(super) fn user(&self) -> Result<String, Failure> {
-        let local = || User::from_uid(Uid::current()).ok().flatten().map(|user| user.name);
-        let user = self.user.clone().or_else(local);
+        let user = self.user.clone().or_else(platform::user_name);
         user.ok_or_else(|| Failure::local("Error getting the current user: use USER@HOST"))
     }
 

@@ -5,12 +5,11 @@ mod destination;
 
 use std::ffi::OsString;
 use std::io::Write as _;
-use std::os::unix::fs::PermissionsExt as _;
-use std::os::unix::process::ExitStatusExt as _;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
 use serde_json::{Value, json};
+use strongroom_base::platform;
 use strongroom_client::{Envelope, Request};
 use strongroom_config::env;
 
@@ -157,7 +156,8 @@ fn with_password(
 ) -> Result<Command, Failure> {
     let password = text_of(envelope, "key")?;
     let is_program = |file: &PathBuf| {
-        file.metadata().is_ok_and(|file| file.is_file() && file.permissions().mode() & 0o111 != 0)
+        file.metadata()
+            .is_ok_and(|file| file.is_file() && platform::access_of(&file).mode & 0o111 != 0)
     };
     let folders = std::env::split_paths(session.env.plain("PATH").unwrap_or_default());
     let files = folders.filter(|folder| folder.is_absolute()).map(|folder| folder.join("sshpass"));
@@ -180,7 +180,7 @@ fn wait_for(session: &mut Session<'_, '_>, command: &mut Command) -> Result<(), 
         let program = command.get_program().display();
         Failure::remote(format!("failed to run ssh command: {program}: {error}"))
     })?;
-    let code = status.code().or_else(|| status.signal().map(|signal| 128 + signal));
+    let code = status.code().or_else(|| platform::ending_signal(status).map(|signal| 128 + signal));
     match code.and_then(|code| u8::try_from(code).ok()).unwrap_or(REMOTE) {
         0 => Ok(()),
         code => Err(Failure::silent(code)),

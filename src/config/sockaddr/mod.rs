@@ -4,14 +4,13 @@
 //! produces text, such as `{{ GetAllInterfaces | include "network" "10.0.0.0/8" | attr "address"
 //! }}`. The caller passes the interfaces in, so the result depends on nothing else.
 
-mod interface;
 mod rfc;
 mod stage;
 
 #[cfg(test)]
 mod tests;
 
-pub use interface::Interface;
+pub use strongroom_base::platform::Interface;
 
 /// `text` with each `{{ … }}` replaced. A template must give exactly one address: none, or
 /// several joined, is an error, as it is in Vault.

@@ -5,6 +5,7 @@ use std::net::IpAddr;
 
 use regex_lite::Regex;
 use strongroom_base::network::Network;
+use strongroom_base::platform::{self, Needs};
 
 use super::rfc::{in_rfc, known_rfcs};
 use super::{Interface, StageOutput};
@@ -65,7 +66,11 @@ impl Stage {
         let all: Vec<&Interface> = all.iter().collect();
         let list = match self.name.as_str() {
             "GetAllInterfaces" => all,
-            "GetDefaultInterfaces" => keep(all, |interface| interface.default_route),
+            "GetDefaultInterfaces" => {
+                platform::require(Needs::Linux, "`GetDefaultInterfaces`")
+                    .map_err(|error| error.to_string())?;
+                keep(all, |interface| interface.default_route)
+            }
             "GetPrivateInterfaces" | "GetPrivateIP" | "GetPrivateIPs" => usable(all, true),
             "GetPublicInterfaces" | "GetPublicIP" | "GetPublicIPs" => usable(all, false),
             "GetInterfaceIP" | "GetInterfaceIPs" => {

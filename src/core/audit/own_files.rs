@@ -2,10 +2,10 @@
 //! them by rotation or delete them by pruning.
 
 use std::fs::{self, Metadata};
-use std::os::unix::fs::MetadataExt as _;
 use std::path::{Component, Path, PathBuf};
 
 use strongroom_base::log_rotation::is_rotation_of;
+use strongroom_base::platform::{self, FileId};
 
 /// The paths of a node's own files. They need not exist yet, and are resolved at each check.
 #[derive(Debug, Default)]
@@ -64,21 +64,26 @@ fn contains(own: &Path, path: &Path) -> bool {
         return true;
     }
     let Ok(found) = fs::metadata(own) else { return false };
-    path.ancestors().any(|above| fs::metadata(above).is_ok_and(|above| is_same(&above, &found)))
-        || fs::metadata(&path).is_ok_and(|file| file.nlink() > 1 && has_link(own, &file))
+    let found = platform::file_id(own, &found);
+    path.ancestors().any(|above| fs::metadata(above).is_ok_and(|file| is_file(above, &file, found)))
+        || fs::metadata(&path).is_ok_and(|file| {
+            platform::link_count(&path, &file) > 1 && has_link(own, platform::file_id(&path, &file))
+        })
 }
 
 /// Searches a directory tree for a hard link to `file`.
-fn has_link(directory: &Path, file: &Metadata) -> bool {
+fn has_link(directory: &Path, file: Option<FileId>) -> bool {
     fs::read_dir(directory).into_iter().flatten().flatten().any(|entry| {
         entry.metadata().is_ok_and(|found| {
-            is_same(&found, file) || (found.is_dir() && has_link(&entry.path(), file))
+            let path = entry.path();
+            is_file(&path, &found, file) || (found.is_dir() && has_link(&path, file))
         })
     })
 }
 
-fn is_same(one: &Metadata, other: &Metadata) -> bool {
-    (one.dev(), one.ino()) == (other.dev(), other.ino())
+/// Returns whether the file at `path`, whose metadata is `found`, is known to be `file`.
+pub(super) fn is_file(path: &Path, found: &Metadata, file: Option<FileId>) -> bool {
+    file.is_some() && platform::file_id(path, found) == file
 }
 
 /// Returns whether one path is a name that the other gets when it is rotated.

@@ -2,11 +2,12 @@
 //! and rotate the other's log.
 
 use std::fs;
-use std::os::unix::fs::{FileTypeExt as _, MetadataExt as _};
 use std::path::{Path, PathBuf};
 
+use strongroom_base::platform::{self, SpecialKind};
+
 use super::options::{Options, Target};
-use super::own_files::{resolve, share_rotation};
+use super::own_files::{is_file, resolve, share_rotation};
 use super::store::StoredDevice;
 
 /// As far as this node can see. What cannot be opened at all shares nothing.
@@ -26,9 +27,9 @@ pub(super) fn file_of(device: &StoredDevice) -> Option<PathBuf> {
 fn is_same(one: &Path, other: &Path) -> bool {
     match (fs::metadata(one), fs::metadata(other)) {
         // Whoever writes to `/dev/null` disturbs nobody there.
-        (Ok(one), Ok(other)) => {
-            let is_same = (one.dev(), one.ino()) == (other.dev(), other.ino());
-            is_same && !one.file_type().is_char_device()
+        (Ok(first), Ok(second)) => {
+            is_file(one, &first, platform::file_id(other, &second))
+                && platform::special_kind(&first) != Some(SpecialKind::CharacterDevice)
         }
         (Err(_), Err(_)) => resolve(one) == resolve(other),
         _ => false,

@@ -8,13 +8,13 @@ use std::fs::File;
 use std::io::{self, BufWriter, Write as _};
 use std::num::NonZeroUsize;
 use std::ops::ControlFlow;
-use std::os::unix::fs::FileExt as _;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use lru::LruCache;
 use parking_lot::Mutex;
 use strongroom_base::crypto::{LockedKey, aead_open, aead_seal};
+use strongroom_base::platform;
 use strongroom_base::rng::SystemRng;
 use strongroom_base::secret::Secret;
 
@@ -190,7 +190,8 @@ impl Spool {
         }
         let end = self.index.get(position + 1).map_or(self.bytes, |next| next.offset);
         let mut sealed = vec![0; (end - block.offset) as usize];
-        self.file.read_exact_at(&mut sealed, block.offset).map_err(scratch(&self.directory))?;
+        platform::read_exact_at(&self.file, &mut sealed, block.offset)
+            .map_err(scratch(&self.directory))?;
         let bytes = aead_open(&self.key, &block.offset.to_le_bytes(), &sealed);
         let bytes = Arc::new(bytes.map_err(io::Error::other).map_err(scratch(&self.directory))?);
         self.cache.lock().put(position, Arc::clone(&bytes));

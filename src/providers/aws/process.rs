@@ -4,6 +4,7 @@ use std::process::Stdio;
 use std::time::Duration;
 
 use serde::Deserialize;
+use strongroom_base::platform;
 use strongroom_base::secret::Secret;
 use tokio::io::AsyncReadExt as _;
 use tokio::process::Command;
@@ -28,9 +29,7 @@ pub(super) async fn credentials(command: &str) -> Result<Credentials, Error> {
 }
 
 async fn run(command: &str) -> std::io::Result<Secret<Vec<u8>>> {
-    let (shell, flag) = if cfg!(windows) { ("cmd.exe", "/C") } else { ("/bin/sh", "-c") };
-    let mut child = Command::new(shell)
-        .args([flag, command])
+    let mut child = Command::from(platform::shell(command))
         .stdin(Stdio::null())
         .stdout(Stdio::piped())
         .kill_on_drop(true)

@@ -7,6 +7,7 @@ use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use serde::Deserialize;
 use serde::de::IgnoredAny;
+use strongroom_base::platform;
 use strongroom_base::secret::Secret;
 use strongroom_client::{Tls, Verification};
 use tokio::io::AsyncReadExt as _;
@@ -31,8 +32,8 @@ impl ApiServer {
         if let Some(file) = kubeconfig {
             return Self::of_files(&[file.to_owned()]).await;
         }
-        let mut files: Vec<PathBuf> = match (environment.get("KUBECONFIG"), environment.get("HOME"))
-        {
+        let home = platform::HOME_VARIABLES.iter().find_map(|name| environment.get(name));
+        let mut files: Vec<PathBuf> = match (environment.get("KUBECONFIG"), home) {
             (Some(list), _) => std::env::split_paths(list).collect(),
             (None, home) => Vec::from_iter(home.map(|home| Path::new(home).join(".kube/config"))),
         };

@@ -5,6 +5,8 @@ use std::num::NonZero;
 use std::path::Path;
 use std::time::Duration;
 
+use strongroom_base::platform;
+
 use super::Limits;
 
 /// What the machine and the process's cgroups allow.
@@ -18,10 +20,8 @@ impl Resources {
     pub(super) fn detect() -> Self {
         // This respects both the affinity mask and the cgroup's CPU quota.
         let cpus = std::thread::available_parallelism().map_or(1, NonZero::get);
-        let system = rustix::system::sysinfo();
-        let physical = u128::from(system.totalram) * u128::from(system.mem_unit);
-        let physical = usize::try_from(physical).unwrap_or(usize::MAX);
-        let cgroups = fs::read_to_string("/proc/self/cgroup").unwrap_or_default();
+        let physical = usize::try_from(platform::physical_memory_bytes()).unwrap_or(usize::MAX);
+        let cgroups = platform::read_kernel_file("/proc/self/cgroup").unwrap_or_default();
         let limit = cgroup_memory_bytes(Path::new("/sys/fs/cgroup"), &cgroups);
         Self { cpus, memory_bytes: physical.min(limit.unwrap_or(usize::MAX)) }
     }

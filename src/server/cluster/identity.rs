@@ -2,9 +2,8 @@
 //!
 //! **Invariant:** a certificate is on disk before it is used, and no other user can read the files.
 
-use std::fs::{self, File, OpenOptions};
+use std::fs::{self, File};
 use std::io::{self, Write as _};
-use std::os::unix::fs::OpenOptionsExt as _;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
@@ -12,6 +11,7 @@ use parking_lot::RwLock;
 use rcgen::{CertificateParams, KeyPair};
 use rustls::pki_types::pem::PemObject as _;
 use rustls::pki_types::{CertificateDer, PrivateKeyDer, PrivatePkcs8KeyDer};
+use strongroom_base::platform::{self, IfExists};
 use strongroom_base::rng::Rng;
 
 use super::ca::{CertificateError, NodeName, certificate_pem};
@@ -194,8 +194,7 @@ fn read(path: &Path) -> Result<Option<String>, IdentityError> {
 fn write(path: &Path, text: &str) -> Result<(), IdentityError> {
     let beside = path.with_extension("new");
     let written = || -> io::Result<()> {
-        let mut options = OpenOptions::new();
-        let mut file = options.write(true).create(true).truncate(true).mode(0o600).open(&beside)?;
+        let mut file = platform::create_private_file(&beside, IfExists::Truncate)?;
         file.write_all(text.as_bytes())?;
         file.sync_all()?;
         fs::rename(&beside, path)?;

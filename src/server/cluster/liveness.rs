@@ -3,18 +3,16 @@
 //! The kernel closes a killed process's files only after it has freed its memory, which takes about
 //! a tenth of a second per gigabyte. A thread with its own file descriptor table closes its files
 //! earlier, as it exits. So each liveness connection belongs to such a thread.
-#![expect(unsafe_code, reason = "the system call for files takes their numbers")]
 
 use std::collections::BTreeMap;
 use std::io::{self, Read as _, Write as _};
 use std::net::TcpStream;
-use std::os::fd::{AsRawFd as _, FromRawFd as _, OwnedFd, RawFd};
-use std::sync::{Arc, mpsc};
+use std::sync::Arc;
 use std::thread::JoinHandle;
 use std::time::Duration;
 
-use nix::sys::signal::SigSet;
 use rustls::ClientConnection;
+use strongroom_base::platform::entrust_to_thread;
 use strongroom_storage::raft::NodeInfo;
 
 use super::dial::Dialler;
@@ -42,7 +40,7 @@ impl Liveness {
                 continue;
             }
             let Ok((tcp, tls)) = self.dialler.present(node, &info).await else { continue };
-            let entrusted = move || entrust(tcp, |tcp| drop(beat(tcp, tls)));
+            let entrusted = move || entrust_to_thread(tcp, |tcp| drop(beat(tcp, tls)));
             match tokio::task::spawn_blocking(entrusted).await {
                 Ok(Ok(thread)) => drop(self.shown.insert(node, thread)),
                 // As in a sandbox that does not know the call.
@@ -76,50 +74,6 @@ fn beat(mut tcp: TcpStream, mut tls: ClientConnection) -> io::Result<()> {
 fn is_timeout(error: &io::Error) -> bool {
     matches!(error.kind(), io::ErrorKind::WouldBlock | io::ErrorKind::TimedOut)
 }
-
-/// Gives a connection to a thread that has no other file, for `hold`. That can neither log nor wake a
-/// task: both need one.
-fn entrust(
-    connection: TcpStream,
-    hold: impl FnOnce(TcpStream) + Send + 'static,
-) -> io::Result<JoinHandle<()>> {
-    connection.set_nonblocking(false)?;
-    let number = connection.as_raw_fd();
-    let (tell, told) = mpsc::channel();
-    let work = move || {
-        let alone = leave_files(number);
-        let is_alone = alone.is_ok();
-        drop(tell.send(alone));
-        if is_alone {
-            hold(connection);
-        }
-    };
-    let thread = strongroom_base::threads::spawn("presence", work)?;
-    told.recv().map_err(io::Error::other)??;
-    // SAFETY: the thread's `connection` closes the number in its own table, so that nothing owns the
-    // one in this table any more.
-    drop(unsafe { OwnedFd::from_raw_fd(number) });
-    Ok(thread)
-}
-
-/// Gives this thread a table of its own, with the standard files and `kept`.
-fn leave_files(kept: RawFd) -> io::Result<()> {
-    // Who handles a signal tells others through a file.
-    SigSet::all().thread_block()?;
-    let close = |first: RawFd, last: RawFd, flags: libc::c_uint| {
-        // SAFETY: with this flag first, only this thread's table changes, and of that it owns `kept` alone.
-        match unsafe { libc::syscall(libc::SYS_close_range, first, last, flags) } {
-            0 => Ok(()),
-            _ => Err(io::Error::last_os_error()),
-        }
-    };
-    close(kept.saturating_add(1), RawFd::MAX, libc::CLOSE_RANGE_UNSHARE)?;
-    // The first one has shown that the system knows the call.
-    if kept > FIRST { close(FIRST, kept - 1, 0) } else { Ok(()) }
-}
-
-/// After the standard ones.
-const FIRST: RawFd = 3;
 
 /// Shorter than any proxy lets a connection be silent.
 pub(super) const BEAT: Duration = Duration::from_secs(10);

@@ -4,7 +4,6 @@ use std::collections::BTreeMap;
 use std::convert::Infallible;
 use std::io;
 use std::net::SocketAddr;
-use std::os::fd::AsFd as _;
 use std::pin::pin;
 use std::sync::Arc;
 use std::time::Duration;
@@ -14,6 +13,7 @@ use hyper::server::conn::http2;
 use hyper_util::rt::{TokioExecutor, TokioIo, TokioTimer};
 use parking_lot::Mutex;
 use strongroom_base::connection_limiter::ConnectionLimiter;
+use strongroom_base::platform;
 use strongroom_storage::raft::PeerId;
 use tokio::io::AsyncReadExt as _;
 use tokio::net::{TcpListener, TcpStream};
@@ -346,7 +346,7 @@ impl Greeted {
     fn move_to(&mut self, runtime: &Handle) -> io::Result<()> {
         let _there = runtime.enter();
         let socket = self.stream.get_mut().0.get_mut();
-        *socket = TcpStream::from_std(socket.as_fd().try_clone_to_owned()?.into())?;
+        *socket = TcpStream::from_std(platform::duplicate_connection(&*socket)?)?;
         Ok(())
     }
 

@@ -10,9 +10,10 @@ use std::time::Duration;
 use strongroom_base::clock::Clock;
 use strongroom_base::cohort::Cohort;
 use strongroom_base::connection_limiter::ConnectionLimiter;
+use strongroom_base::platform::{UnixListener, UnixStream};
 use strongroom_base::rng::{Rng, Uuids};
 use strongroom_listen::{BoundAddress, SocketFile, Tls, TlsError, bind_tcp, bind_unix};
-use tokio::net::{TcpListener, UnixListener};
+use tokio::net::TcpListener;
 use tokio::sync::{Semaphore, mpsc, oneshot, watch};
 use tokio::time::{sleep, timeout};
 
@@ -209,7 +210,7 @@ async fn accept(
 
 enum Accepted {
     Tcp(tokio::net::TcpStream, SocketAddr),
-    Unix(tokio::net::UnixStream),
+    Unix(UnixStream),
 }
 
 /// Not at once: a request that crosses with the end of its connection is an error to its client. So those in use

@@ -1,11 +1,11 @@
 //! Records which node a log belongs to, so that another node's votes and entries are never taken
 //! for this one's.
 
-use std::fs::{self, OpenOptions};
+use std::fs;
 use std::io::{ErrorKind, Write as _};
-use std::os::unix::fs::OpenOptionsExt as _;
 use std::path::Path;
 
+use strongroom_base::platform::{self, IfExists};
 use strongroom_storage::store::{DAMAGE_REMEDY, is_log_absent};
 
 use crate::cluster::Identity;
@@ -19,13 +19,12 @@ pub(crate) fn check_owner(log: &Path, identity: &Identity) -> Result<(), StartEr
     if is_owner_recorded(log, Some(identity))? {
         return Ok(());
     }
-    let mut options = OpenOptions::new();
-    let options = options.write(true).create(true).truncate(true).mode(0o600);
-    let written = options.open(log.join(OWNER_FILE)).and_then(|mut file| {
-        file.write_all(format!("{}\n", identity.id()).as_bytes())?;
-        file.sync_all()?;
-        fs::File::open(log)?.sync_all()
-    });
+    let written = platform::create_private_file(&log.join(OWNER_FILE), IfExists::Truncate)
+        .and_then(|mut file| {
+            file.write_all(format!("{}\n", identity.id()).as_bytes())?;
+            file.sync_all()?;
+            fs::File::open(log)?.sync_all()
+        });
     written.map_err(|error| in_folder(log, &error))
 }
 

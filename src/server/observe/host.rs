@@ -1,10 +1,11 @@
-//! Collects the response of `sys/host-info` from `/proc`.
+//! Collects the response of `sys/host-info` from `/proc`. Other systems than Linux refuse the request.
 //!
 //! The field names are those of the library that Vault uses. Unreadable values are omitted.
 
 use std::fs;
 
 use serde_json::{Map, Value, json};
+use strongroom_base::platform;
 
 /// Everything but the time.
 pub(crate) fn host_info() -> Map<String, Value> {
@@ -94,30 +95,29 @@ fn disk(mounts: &str) -> Value {
         }
         // Spaces are written in octal there.
         let path = path.replace("\\040", " ");
-        let Ok(stat) = rustix::fs::statvfs(path.as_str()) else { continue };
+        let Ok(stat) = platform::disk_space(path.as_ref()) else { continue };
         seen.push(device);
-        let size = stat.f_frsize;
-        let used = stat.f_blocks.saturating_sub(stat.f_bfree);
-        let inodes_used = stat.f_files.saturating_sub(stat.f_ffree);
+
+        let used = stat.total_bytes.saturating_sub(stat.free_bytes);
+        let inodes_used = stat.total_files.saturating_sub(stat.free_files);
         disks.push(json!({
             "path": path,
             "fstype": kind,
-            "total": stat.f_blocks.saturating_mul(size),
-            "free": stat.f_bavail.saturating_mul(size),
-            "used": used.saturating_mul(size),
-            "usedPercent": percent(used, used.saturating_add(stat.f_bavail)),
-            "inodesTotal": stat.f_files,
+            "total": stat.total_bytes,
+            "free": stat.available_bytes,
+            "used": used,
+            "usedPercent": percent(used, used.saturating_add(stat.available_bytes)),
+            "inodesTotal": stat.total_files,
             "inodesUsed": inodes_used,
-            "inodesFree": stat.f_ffree,
-            "inodesUsedPercent": percent(inodes_used, stat.f_files),
+            "inodesFree": stat.free_files,
+            "inodesUsedPercent": percent(inodes_used, stat.total_files),
         }));
     }
     Value::Array(disks)
 }
 
 fn host(uptime: &str, stat: &str) -> Value {
-    let uname = rustix::system::uname();
-    let text = |name: &std::ffi::CStr| name.to_str().unwrap_or_default().to_owned();
+    let (kernel, architecture) = platform::kernel_version().unwrap_or_default();
     let release = fs::read_to_string("/etc/os-release").unwrap_or_default();
     let of_release = |name: &str| {
         let line = release.lines().find_map(|line| line.strip_prefix(name)?.strip_prefix('='));
@@ -129,7 +129,7 @@ fn host(uptime: &str, stat: &str) -> Value {
     };
     let seconds = uptime.split('.').next().and_then(|text| text.trim().parse::<u64>().ok());
     json!({
-        "hostname": text(uname.nodename()),
+        "hostname": platform::host_name(),
         "uptime": seconds.unwrap_or_default(),
         "bootTime": of_stat("btime "),
         "procs": processes(),
@@ -137,8 +137,8 @@ fn host(uptime: &str, stat: &str) -> Value {
         "platform": of_release("ID"),
         "platformFamily": of_release("ID_LIKE"),
         "platformVersion": of_release("VERSION_ID"),
-        "kernelVersion": text(uname.release()),
-        "kernelArch": text(uname.machine()),
+        "kernelVersion": kernel,
+        "kernelArch": architecture,
     })
 }
 

@@ -1,13 +1,13 @@
 //! Keeps clients from using the file descriptors that storage, audit and other nodes need.
 
-use rustix::process::{Resource, getrlimit};
+use strongroom_base::platform;
 
 use crate::http::ListenerSettings;
 
 /// Lowers the listeners' connection limits in proportion until they fit the process's limit of
 /// open files. The server has raised that limit as far as it may.
 pub(crate) fn fit_connections(listeners: &mut [ListenerSettings]) {
-    let Some(limit) = getrlimit(Resource::Nofile).current else { return };
+    let Some(limit) = platform::open_file_limit() else { return };
     let limit = usize::try_from(limit).unwrap_or(usize::MAX);
     let available = limit - RESERVED_MAX.min(limit / 2);
     let wanted: usize = listeners.iter().map(|listener| listener.connections_max).sum();

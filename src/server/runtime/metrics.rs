@@ -8,6 +8,7 @@ use std::{fs, io};
 use metrics::{counter, gauge, histogram};
 use strongroom_base::clock::Timestamp;
 use strongroom_base::log::Point;
+use strongroom_base::platform;
 use strongroom_base::record::Leadership;
 use strongroom_base::telemetry::milliseconds;
 use strongroom_core::namespace::ROOT_PLACE;
@@ -133,9 +134,9 @@ fn look_up_raft(node: &Replicated) {
     gauge!("raft_storage.stats.fsm_pending").set(number(committed.saturating_sub(applied)));
     gauge!("raft_storage.stats.snapshot_index").set(number(progress.snapshot.unwrap_or_default()));
     gauge!("raft_storage.stats.term").set(number(progress.term));
-    if let Some(Ok(disk)) = node.folder().map(rustix::fs::statvfs) {
-        gauge!("storage_disk_free_bytes").set(number(disk.f_bavail.saturating_mul(disk.f_frsize)));
-        gauge!("storage_disk_total_bytes").set(number(disk.f_blocks.saturating_mul(disk.f_frsize)));
+    if let Some(Ok(disk)) = node.folder().map(platform::disk_space) {
+        gauge!("storage_disk_free_bytes").set(number(disk.available_bytes));
+        gauge!("storage_disk_total_bytes").set(number(disk.total_bytes));
     }
     if let Some(Ok(bytes)) = node.log_folder().map(|folder| bytes_in(&folder)) {
         gauge!("raft_log_disk_bytes").set(number(bytes));

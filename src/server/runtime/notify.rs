@@ -5,13 +5,11 @@
 //! reading. The protocol is a single datagram, so it is implemented here.
 
 use std::io;
-use std::os::linux::net::SocketAddrExt as _;
-use std::os::unix::net::{SocketAddr, UnixDatagram};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
-use rustix::time::{ClockId, clock_gettime};
+use strongroom_base::platform::ServiceManager;
 use strongroom_config::env::Env;
 use tokio::time::{Instant, sleep, timeout};
 
@@ -23,7 +21,7 @@ use crate::runtime::tasks::Pulses;
 /// The service manager; nobody where none asked to be told.
 #[derive(Debug, Default)]
 pub struct Notify {
-    manager: Option<(UnixDatagram, SocketAddr)>,
+    manager: Option<ServiceManager>,
     /// How long it waits for a sign of life.
     watchdog: Option<Duration>,
     has_failed: AtomicBool,
@@ -37,19 +35,11 @@ impl Notify {
     pub fn of(env: Env<'_>) -> Result<Self, String> {
         let set = |name: &str| env(name).filter(|value| !value.is_empty());
         let Some(name) = set("NOTIFY_SOCKET") else { return Ok(Self::default()) };
-        let wrong = |reason: String| format!("the variable NOTIFY_SOCKET, {name:?}: {reason}");
-        let address = match name.as_bytes() {
-            [b'@', rest @ ..] => SocketAddr::from_abstract_name(rest),
-            [b'/', ..] => SocketAddr::from_pathname(&name),
-            _ => return Err(wrong("must be a path, or @ followed by a name".to_owned())),
-        };
-        let socket = address.and_then(|address| {
-            let socket = UnixDatagram::unbound()?;
-            // A manager that does not read must not stop the server.
-            socket.set_write_timeout(Some(SEND_TIME_MAX))?;
-            Ok((socket, address))
-        });
-        let manager = Some(socket.map_err(|error| wrong(error.to_string()))?);
+        // A manager that does not read must not stop the server.
+        let manager = ServiceManager::at(&name, SEND_TIME_MAX);
+        let manager = Some(
+            manager.map_err(|error| format!("the variable NOTIFY_SOCKET, {name:?}: {error}"))?,
+        );
         let own = std::process::id().to_string();
         let watchdog = match set("WATCHDOG_USEC") {
             Some(_) if set("WATCHDOG_PID").is_some_and(|id| id != own) => None,
@@ -77,8 +67,8 @@ impl Notify {
     }
 
     pub fn reloading(&self) {
-        let now = clock_gettime(ClockId::Monotonic);
-        let microseconds = i128::from(now.tv_sec) * 1_000_000 + i128::from(now.tv_nsec) / 1_000;
+        let Some(manager) = &self.manager else { return };
+        let microseconds = manager.now().as_micros();
         self.send(&format!("RELOADING=1\nMONOTONIC_USEC={microseconds}"));
     }
 
@@ -122,9 +112,9 @@ impl Notify {
     }
 
     fn send(&self, text: &str) {
-        let Some((socket, address)) = &self.manager else { return };
-        match socket.send_to_addr(text.as_bytes(), address) {
-            Ok(_) => self.has_failed.store(false, Ordering::Relaxed),
+        let Some(manager) = &self.manager else { return };
+        match manager.send(text) {
+            Ok(()) => self.has_failed.store(false, Ordering::Relaxed),
             Err(error) => self.failed(&error),
         }
     }

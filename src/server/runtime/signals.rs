@@ -2,14 +2,14 @@
 
 use std::io;
 
-use tokio::signal::unix::{Signal, SignalKind, signal};
+use strongroom_base::platform::SignalStream;
 
 /// What the operating system tells the process. From when it is made, none of these signals ends
 /// the process by itself.
 pub struct Signals {
-    hang_up: Signal,
-    interrupt: Signal,
-    terminate: Signal,
+    hang_up: SignalStream,
+    interrupt: SignalStream,
+    terminate: SignalStream,
 }
 
 /// What a signal asks for.
@@ -28,9 +28,9 @@ impl Signals {
     /// Where signals cannot be received.
     pub fn new() -> io::Result<Self> {
         Ok(Self {
-            hang_up: signal(SignalKind::hangup())?,
-            interrupt: signal(SignalKind::interrupt())?,
-            terminate: signal(SignalKind::terminate())?,
+            hang_up: SignalStream::hang_up()?,
+            interrupt: SignalStream::interrupt()?,
+            terminate: SignalStream::terminate()?,
         })
     }
 

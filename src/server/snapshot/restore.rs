@@ -1,8 +1,7 @@
 //! The steps of a restore: receiving and checking a snapshot, and staging it in the log.
 
-use std::fs::{File, OpenOptions};
+use std::fs::File;
 use std::io::{self, BufReader, Read, Write};
-use std::os::unix::fs::OpenOptionsExt as _;
 use std::path::Path;
 use std::time::Duration;
 
@@ -12,6 +11,7 @@ use sha2::{Digest as _, Sha256};
 use strongroom_backup::{self as backup, Checked, Unpacked};
 use strongroom_base::crypto::{LockedKey, sha256};
 use strongroom_base::log::{LogError, Point};
+use strongroom_base::platform::{self, IfExists};
 use strongroom_base::proto::system::Cluster;
 use strongroom_base::record::{
     Applied, LEVEL_OF_TIMELINE, Restore, RestoreId, RestoreStep, SystemKey, View, feature_level,
@@ -255,8 +255,7 @@ struct Bounded<R> {
 
 impl<R: Fn() -> io::Result<u64>> Bounded<R> {
     fn create(path: &Path, room: R) -> io::Result<Self> {
-        let mut options = OpenOptions::new();
-        let file = options.write(true).create(true).truncate(true).mode(0o600).open(path)?;
+        let file = platform::create_private_file(path, IfExists::Truncate)?;
         Ok(Self { file, room, written: 0, allowed: 0 })
     }
 }
@@ -281,8 +280,7 @@ impl<R: Fn() -> io::Result<u64>> Write for Bounded<R> {
 }
 
 fn free_bytes(path: &Path) -> io::Result<u64> {
-    let space = rustix::fs::statvfs(path)?;
-    Ok(space.f_bavail.saturating_mul(space.f_frsize))
+    Ok(platform::disk_space(path)?.available_bytes)
 }
 
 const REPLACED: &str =

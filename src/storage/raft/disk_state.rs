@@ -5,6 +5,7 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 
+use strongroom_base::platform;
 use strongroom_base::record::{Applied, SealedBatch, View, ViewError};
 
 use super::snapshot::{Image, SnapshotFile};
@@ -155,12 +156,11 @@ impl StateStore for DiskStateStore {
 }
 
 fn empty(folder: &Path) -> io::Result<()> {
-    use std::os::unix::fs::DirBuilderExt as _;
     match std::fs::remove_dir_all(folder) {
         Err(error) if error.kind() != io::ErrorKind::NotFound => return Err(error),
         _ => {}
     }
-    std::fs::DirBuilder::new().recursive(true).mode(0o700).create(folder)
+    platform::create_directories(folder, 0o700)
 }
 
 fn other_kind() -> io::Error {

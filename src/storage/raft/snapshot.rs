@@ -8,8 +8,9 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use sha2::{Digest as _, Sha256};
+use strongroom_base::platform::{self, IfExists};
 use strongroom_base::proto::cluster as proto;
-use tokio::fs::{File, OpenOptions};
+use tokio::fs::File;
 use tokio::io::AsyncWriteExt as _;
 
 use super::state::StateStore;
@@ -69,10 +70,10 @@ impl Receiving {
         let sink = match state.receive()? {
             Image::Memory(bytes) => Sink::Memory(bytes),
             Image::File(file) => {
-                let mut options = OpenOptions::new();
-                let options = options.write(true).create(true).truncate(true).mode(0o600);
-                let opened = options.open(file.path()).await?;
-                Sink::File(file, opened)
+                let path = file.path().to_owned();
+                let create = move || platform::create_private_file(&path, IfExists::Truncate);
+                let opened = tokio::task::spawn_blocking(create).await??;
+                Sink::File(file, File::from_std(opened))
             }
         };
         Ok(Self { sink, hash: Sha256::new(), bytes: 0 })

@@ -7,6 +7,8 @@ use std::fs::{self, File};
 use std::io::{self, Write};
 use std::path::Path;
 
+use strongroom_base::platform;
+
 /// A file of which no more than a step is ever unsynced.
 pub struct Paced {
     file: File,
@@ -60,13 +62,11 @@ pub fn remove_paced(path: &Path) -> io::Result<()> {
 }
 
 fn shrink(file: &File) -> io::Result<()> {
-    use std::os::unix::fs::MetadataExt as _;
-    let metadata = file.metadata()?;
     // Somebody has given it another name.
-    if metadata.nlink() > 0 {
+    if !platform::is_deleted(file)? {
         return Ok(());
     }
-    let mut steps = (0..metadata.len() / REMOVE_STEP_BYTES).rev();
+    let mut steps = (0..file.metadata()?.len() / REMOVE_STEP_BYTES).rev();
     steps.try_for_each(|step| file.set_len(step * REMOVE_STEP_BYTES))
 }
 

@@ -8,6 +8,7 @@ use std::collections::BTreeMap;
 use schemars::JsonSchema;
 use serde::Deserialize;
 use serde_json::{Map, Value, json};
+use strongroom_base::platform::{self, Needs};
 use strongroom_sdk::framework::{Call, NoParams, Route};
 use strongroom_sdk::request::{Error, Reply};
 
@@ -183,6 +184,8 @@ async fn monitor(call: &mut Call<'_, Node>, input: Monitor) -> Result<Reply, Err
 }
 
 async fn host_info(call: &mut Call<'_, Node>, _: NoParams) -> Result<Reply, Error> {
+    platform::require(Needs::Linux, "`sys/host-info`")
+        .map_err(|error| Error::BadRequest(error.to_string()))?;
     let mut info = call.state.process().host_info();
     info.insert("timestamp".into(), json!(call.now.rfc3339()));
     Ok(Reply::data(info))

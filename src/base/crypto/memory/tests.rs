@@ -1,4 +1,6 @@
-use std::fs;
+use std::{fs, ptr};
+
+use rustix::process::{DumpableBehavior, Resource, getrlimit};
 
 use super::*;
 use crate::rng::SystemRng;

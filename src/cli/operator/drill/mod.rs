@@ -7,6 +7,7 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use serde_json::{Value, json};
+use strongroom_base::platform::{self, Needs};
 use strongroom_base::rng::{Rng, SystemRng};
 use strongroom_client::{PUT, Request};
 use tokio::time::{Instant, sleep};
@@ -47,6 +48,8 @@ struct Step {
 
 pub(crate) async fn run(session: &mut Session<'_, '_>, args: &Args) -> Result<(), Failure> {
     session.refuse_raw()?;
+    // It restores the snapshot into a local server with Raft storage.
+    platform::require(Needs::Unix, "`operator drill`")?;
     let nodes = args.nodes.find(session).await?;
     all_serve(&nodes).await?;
     if nodes.len() < 2 && args.hand_overs > 0 {

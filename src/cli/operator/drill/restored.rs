@@ -1,12 +1,12 @@
 //! Restores a snapshot into a temporary node on this machine.
 
 use std::net::TcpListener;
-use std::os::unix::fs::DirBuilderExt as _;
 use std::path::{Path, PathBuf};
 use std::process::Stdio;
 use std::time::Duration;
 
 use serde_json::{Value, json};
+use strongroom_base::platform;
 use strongroom_base::rng::{Rng, SystemRng};
 use strongroom_base::secret::Secret;
 use strongroom_client::{Address, Client, Config, GET, POST, Request};
@@ -71,7 +71,7 @@ impl TempNode {
     fn start() -> Result<(Self, Client), Failure> {
         let rng: &dyn Rng = &SystemRng;
         let folder = std::env::temp_dir().join(format!("strongroom-drill-{}", rng.base62(12)));
-        std::fs::DirBuilder::new().mode(0o700).create(&folder)?;
+        platform::create_directory(&folder, 0o700)?;
         let folder = TempDirectory(folder);
         let (address, cluster) = (free()?, free()?);
         let api = format!("http://{address}");

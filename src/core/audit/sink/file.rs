@@ -1,18 +1,14 @@
 //! The file sink. It appends to a file, rotates it by size or age, and reopens it on request or
 //! after it has been deleted.
 
-use std::fs::{self, OpenOptions, Permissions};
+use std::fs;
 use std::io::{self, Read as _, Seek as _, SeekFrom};
-use std::os::unix::fs::{
-    DirBuilderExt as _, FileTypeExt as _, MetadataExt as _, OpenOptionsExt as _,
-    PermissionsExt as _,
-};
 use std::path::Path;
 use std::sync::Arc;
 
-use rustix::fs::OFlags;
 use strongroom_base::clock::{Clock, Timestamp};
 use strongroom_base::log_rotation;
+use strongroom_base::platform::{self, SpecialKind};
 
 use super::stream::write_all;
 use super::{Sink, Unwritten};
@@ -77,7 +73,7 @@ impl Sink for File {
         let bytes = lines.concat();
         let length = u64::try_from(bytes.len()).unwrap_or(u64::MAX);
         // Written on, a deleted file would take its records along.
-        if self.open.is_regular && self.open.file.metadata()?.nlink() == 0 {
+        if self.open.is_regular && platform::is_deleted(&self.open.file)? {
             (self.open, _) = open(&self.options, self.clock.now())?;
         }
         self.put_aside_where_due(length)?;
@@ -109,35 +105,29 @@ fn open(options: &FileOptions, now: Timestamp) -> io::Result<(Open, Tail)> {
     let path = &options.path;
     options.own_files.check(path).map_err(io::Error::other)?;
     if let Some(folder) = path.parent().filter(|folder| !folder.as_os_str().is_empty()) {
-        fs::DirBuilder::new().recursive(true).mode(0o700).create(folder)?;
+        platform::create_directories(folder, 0o700)?;
     }
     let refuse = |text: &str| Err(io::Error::new(io::ErrorKind::InvalidInput, text.to_owned()));
     match fs::metadata(path) {
         Ok(there) if there.is_dir() => return refuse("is a directory"),
-        Ok(there) if there.is_file() && there.mode() & 0o111 != 0 => {
+        Ok(there) if there.is_file() && platform::access_of(&there).mode & 0o111 != 0 => {
             return refuse("is an executable file");
         }
         _ => {}
     }
-    // Without `NONBLOCK` a pipe that nobody reads would stop the thread, here and later.
-    let file = OpenOptions::new()
-        .append(true)
-        .create(true)
-        .mode(options.mode.unwrap_or(0o600))
-        .custom_flags((OFlags::NONBLOCK | OFlags::NOCTTY).bits().cast_signed())
-        .open(path)?;
+    // Otherwise a pipe that nobody reads would stop the thread, here and later.
+    let file = platform::append_without_blocking(path, options.mode.unwrap_or(0o600))?;
     let metadata = file.metadata()?;
-    let kind = metadata.file_type();
-    if kind.is_block_device() {
+    if platform::special_kind(&metadata) == Some(SpecialKind::BlockDevice) {
         return refuse("is a block device");
     }
-    let is_regular = kind.is_file();
+    let is_regular = metadata.is_file();
     if is_regular
         && let Some(mode) = options.mode
-        && metadata.mode() & 0o777 != mode
+        && platform::access_of(&metadata).mode & 0o777 != mode
     {
         // The umask took bits away, or the file was there before.
-        file.set_permissions(Permissions::from_mode(mode))?;
+        platform::set_mode(&file, mode)?;
     }
     let tail = if is_regular { read_tail(path, metadata.len())? } else { Tail::default() };
     Ok((Open { file, is_regular, bytes: metadata.len(), since: now }, tail))

@@ -2,13 +2,10 @@
 
 use std::io;
 use std::net::{SocketAddr, TcpStream, ToSocketAddrs as _, UdpSocket};
-use std::os::fd::AsFd;
-use std::os::unix::net::UnixStream;
 use std::time::Duration;
 
-use rustix::event::PollFlags;
+use strongroom_base::platform::{self, AsSocket, BlockingUnixStream, Needs};
 
-use super::stream::wait;
 use super::{Sink, Unwritten};
 use crate::audit::options::{SocketKind, SocketOptions};
 
@@ -24,7 +21,8 @@ pub(super) fn open(options: &SocketOptions) -> io::Result<Box<dyn Sink>> {
             Box::new(Stream(stream))
         }
         SocketKind::Unix => {
-            let stream = UnixStream::connect(address)?;
+            platform::require(Needs::Unix, "`socket_type` \"unix\"")?;
+            let stream = BlockingUnixStream::connect(address)?;
             stream.set_write_timeout(Some(*write_timeout))?;
             Box::new(Stream(stream))
         }
@@ -61,10 +59,10 @@ fn first_address(address: &str) -> io::Result<SocketAddr> {
 
 struct Stream<S>(S);
 
-impl<S: io::Write + AsFd + Send> Sink for Stream<S> {
+impl<S: io::Write + AsSocket + Send> Sink for Stream<S> {
     fn write(&mut self, lines: &[String]) -> Result<(), Unwritten> {
         // The first write to whoever has gone would seem to succeed.
-        if wait(&self.0, PollFlags::RDHUP, Duration::ZERO)? {
+        if platform::is_hung_up(&self.0)? {
             return Err(io::Error::from(io::ErrorKind::BrokenPipe).into());
         }
         // What a broken connection had taken, nobody knows: the next one is a segment of its own.

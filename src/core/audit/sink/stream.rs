@@ -2,10 +2,8 @@
 //! forever.
 
 use std::io::{self, Write};
-use std::os::fd::AsFd;
-use std::time::Duration;
 
-use rustix::event::{PollFd, PollFlags, Timespec, poll};
+use strongroom_base::platform::{self, AsFile};
 
 use super::{Sink, Unwritten};
 
@@ -19,12 +17,8 @@ impl Sink for Standard {
     fn write(&mut self, lines: &[String]) -> Result<(), Unwritten> {
         let bytes = lines.concat();
         match self {
-            Self::Error => {
-                write_all(&mut io::stderr().lock(), rustix::stdio::stderr(), bytes.as_bytes())
-            }
-            Self::Output => {
-                write_all(&mut io::stdout().lock(), rustix::stdio::stdout(), bytes.as_bytes())
-            }
+            Self::Error => write_all(&mut io::stderr().lock(), io::stderr(), bytes.as_bytes()),
+            Self::Output => write_all(&mut io::stdout().lock(), io::stdout(), bytes.as_bytes()),
         }
         .map_err(|(written, error)| Unwritten { accepted: 0, partial: written > 0, error })
     }
@@ -34,7 +28,7 @@ impl Sink for Standard {
 /// much is written where it fails.
 pub(super) fn write_all(
     to: &mut impl Write,
-    descriptor: impl AsFd,
+    descriptor: impl AsFile,
     mut bytes: &[u8],
 ) -> Result<(), (usize, io::Error)> {
     let mut written = 0;
@@ -47,7 +41,7 @@ pub(super) fn write_all(
             }
             Err(error) if error.kind() == io::ErrorKind::Interrupted => {}
             Err(error) if error.kind() == io::ErrorKind::WouldBlock => {
-                match wait(&descriptor, PollFlags::OUT, super::WAIT_MAX) {
+                match platform::wait_writable(&descriptor, super::WAIT_MAX) {
                     Ok(true) => {}
                     Ok(false) => {
                         let text = "cannot write the record: the reader has stopped reading";
@@ -60,11 +54,4 @@ pub(super) fn write_all(
         }
     }
     to.flush().map_err(|error| (written, error))
-}
-
-/// Whether what was asked for came in time.
-pub(super) fn wait(descriptor: &impl AsFd, flags: PollFlags, most: Duration) -> io::Result<bool> {
-    let mut polled = [PollFd::new(descriptor, flags)];
-    let most = Timespec::try_from(most).map_err(|_| io::ErrorKind::InvalidInput)?;
-    Ok(poll(&mut polled, Some(&most))? > 0)
 }

@@ -1,10 +1,10 @@
 //! The syslog sink, which sends each record to the local syslog in an RFC 3164 datagram.
 
 use std::io;
-use std::os::unix::net::UnixDatagram;
 use std::sync::Arc;
 
 use strongroom_base::clock::Clock;
+use strongroom_base::platform::{self, Needs, UnixDatagram};
 use time::OffsetDateTime;
 
 use super::{Sink, Unwritten};
@@ -21,6 +21,7 @@ impl Syslog {
     /// # Errors
     /// Where nobody listens.
     pub(super) fn open(options: &SyslogOptions, clock: Arc<dyn Clock>) -> io::Result<Self> {
+        platform::require(Needs::Unix, "the audit device `syslog`")?;
         let socket = UnixDatagram::unbound()?;
         socket.set_write_timeout(Some(super::WAIT_MAX))?;
         match &options.address {

@@ -5,8 +5,9 @@ use std::sync::Arc;
 
 use rustls::ClientConfig;
 use rustls::pki_types::ServerName;
+use strongroom_base::platform::UnixStream;
 use tokio::io::{AsyncRead, AsyncWrite, BufStream};
-use tokio::net::{TcpStream, UnixStream};
+use tokio::net::TcpStream;
 use tokio_rustls::TlsConnector;
 
 pub(super) type Stream = BufStream<Box<dyn Bytes>>;

@@ -5,8 +5,9 @@
 //! offsets from themselves. Numbers are little-endian.
 
 use std::fs::{File, TryLockError};
-use std::os::unix::fs::FileExt as _;
 use std::path::{Path, PathBuf};
+
+use strongroom_base::platform;
 
 use crate::source::SourceError;
 
@@ -108,7 +109,7 @@ impl Bolt {
             return Err(self.damaged());
         }
         let mut bytes = vec![0; (pages * self.meta.page_bytes) as usize];
-        let read = self.file.read_exact_at(&mut bytes, id * self.meta.page_bytes);
+        let read = platform::read_exact_at(&self.file, &mut bytes, id * self.meta.page_bytes);
         read.map_err(SourceError::reading(&self.path))?;
         Ok(bytes)
     }
@@ -118,7 +119,7 @@ impl Meta {
     /// Returns `None` unless an intact meta page starts at this offset.
     fn read(file: &File, offset: u64) -> Option<Self> {
         let mut bytes = [0; 64];
-        file.read_exact_at(&mut bytes, offset + HEADER_BYTES as u64).ok()?;
+        platform::read_exact_at(file, &mut bytes, offset + HEADER_BYTES as u64).ok()?;
         let meta = Self {
             page_bytes: number::<4>(&bytes, 8)?,
             root: number::<8>(&bytes, 16)?,

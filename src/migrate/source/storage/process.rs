@@ -1,11 +1,10 @@
 //! Finds a server on this machine that runs with the source's configuration. `file` storage has no
 //! lock, and PostgreSQL has one only with `ha_enabled`, so nothing else would show it.
 
-use std::ffi::OsStr;
 use std::fs;
-use std::os::unix::ffi::OsStrExt as _;
-use std::os::unix::fs::MetadataExt as _;
-use std::path::Path;
+use std::path::{Path, PathBuf};
+
+use strongroom_base::platform::{self, FileId};
 
 use crate::source::{Configuration, SourceError};
 
@@ -16,7 +15,7 @@ pub(super) fn check_stopped(configuration: &Configuration) -> Result<(), SourceE
         let Ok(id) = process.file_name().to_string_lossy().parse::<u32>() else { continue };
         let process = process.path();
         let command = fs::read(process.join("cmdline")).unwrap_or_default();
-        let mut theirs = configurations(&command).filter_map(|path| resolve(&process, path));
+        let mut theirs = configurations(&command).filter_map(|path| resolve(&process, &path));
         if theirs.any(|found| ours.contains(&found)) {
             return Err(SourceError::Running(format!("process {id} uses its configuration")));
         }
@@ -25,7 +24,7 @@ pub(super) fn check_stopped(configuration: &Configuration) -> Result<(), SourceE
 }
 
 /// Returns the values of `-config` in the command line of a server.
-fn configurations(command: &[u8]) -> impl Iterator<Item = &Path> {
+fn configurations(command: &[u8]) -> impl Iterator<Item = PathBuf> {
     let mut words = command.split(|byte| *byte == 0).skip(1);
     let is_server = words.next().is_some_and(|word| word == b"server");
     let values = std::iter::from_fn(move || {
@@ -38,11 +37,11 @@ fn configurations(command: &[u8]) -> impl Iterator<Item = &Path> {
             }
         }
     });
-    values.map(|value| Path::new(OsStr::from_bytes(value)))
+    values.filter_map(|value| platform::os_string(value.to_vec())).map(PathBuf::from)
 }
 
 /// Returns the file that a path names for a process, which may run in a container.
-fn resolve(process: &Path, path: &Path) -> Option<(u64, u64)> {
+fn resolve(process: &Path, path: &Path) -> Option<FileId> {
     match path.strip_prefix("/") {
         // Only its owner may look into a process's root, which is then assumed to be ours.
         Ok(_) if fs::metadata(process.join("root")).is_err() => identity(path),
@@ -52,6 +51,6 @@ fn resolve(process: &Path, path: &Path) -> Option<(u64, u64)> {
 }
 
 /// Returns a file's device and inode.
-fn identity(path: &Path) -> Option<(u64, u64)> {
-    fs::metadata(path).ok().map(|found| (found.dev(), found.ino()))
+fn identity(path: &Path) -> Option<FileId> {
+    platform::file_id(path, &fs::metadata(path).ok()?)
 }

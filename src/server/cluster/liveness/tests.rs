@@ -48,7 +48,7 @@ fn large_process(address: &str) -> ! {
         [(); 3].map(|()| TcpStream::connect(address).unwrap());
     entrusted.write_all(b"e").unwrap();
     drop(
-        entrust(entrusted, |_held| {
+        entrust_to_thread(entrusted, |_held| {
             loop {
                 thread::park()
             }

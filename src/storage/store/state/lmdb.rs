@@ -13,7 +13,7 @@ use std::path::{Path, PathBuf};
 use bytes::Bytes;
 use heed::types::Bytes as Raw;
 use heed::{CommitOrAbort, Database, Env, EnvOpenOptions, MdbError, WithoutTls};
-use rustix::process::{Resource, getrlimit};
+use strongroom_base::platform;
 
 pub(super) use self::changed::ChangedKeys;
 use self::changed::Tracker;
@@ -207,7 +207,7 @@ impl Point for Reader<'_> {
 
 /// Returns the process's soft limit on its address space, in bytes.
 pub(super) fn address_space_limit() -> Option<u64> {
-    getrlimit(Resource::As).current
+    platform::address_space_limit()
 }
 
 pub(super) fn cannot_map(path: &Path, map_bytes: u64) -> Error {

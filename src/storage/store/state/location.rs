@@ -2,11 +2,11 @@
 
 use std::fs;
 use std::io::{self, Write as _};
-use std::os::unix::fs::{DirBuilderExt as _, OpenOptionsExt as _};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use parking_lot::Mutex;
+use strongroom_base::platform::{self, IfExists};
 
 use super::Options;
 use super::checked::Checked;
@@ -330,7 +330,7 @@ fn number_of(name: &str) -> Option<u64> {
 }
 
 fn make_folder(folder: &Path) -> Result<(), Error> {
-    let made = fs::DirBuilder::new().recursive(true).mode(0o700).create(folder);
+    let made = platform::create_directories(folder, 0o700);
     made.map_err(Error::io("create", folder))
 }
 
@@ -338,9 +338,7 @@ fn make_folder(folder: &Path) -> Result<(), Error> {
 fn write_file(path: &Path, contents: &[u8]) -> Result<(), Error> {
     let beside = snapshot::beside(path);
     let write = || {
-        let mut options = fs::OpenOptions::new();
-        let options = options.write(true).create(true).truncate(true).mode(0o600);
-        let mut file = options.open(&beside)?;
+        let mut file = platform::create_private_file(&beside, IfExists::Truncate)?;
         file.write_all(contents)?;
         file.sync_all()
     };

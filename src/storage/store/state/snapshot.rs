@@ -16,6 +16,7 @@ use std::path::{Path, PathBuf};
 use bytes::{Buf as _, BufMut as _, Bytes};
 use sha2::{Digest as _, Sha256};
 use strongroom_base::clock::Timestamp;
+use strongroom_base::platform::{self, IfExists};
 
 use super::checkpoint::{Change, Checkpoint};
 use super::table::{Directories, Mark, RawKey, Records, Stage, System, TABLES, Table as _};
@@ -110,7 +111,7 @@ pub(super) fn rename(from: &Path, to: &Path) -> Result<(), Error> {
 pub(super) fn sync_parent(path: &Path) -> Result<(), Error> {
     let folder = path.parent().filter(|folder| !folder.as_os_str().is_empty());
     let folder = folder.unwrap_or(Path::new("."));
-    File::open(folder).and_then(|folder| folder.sync_all()).map_err(Error::io("sync", folder))
+    platform::sync_directory(folder).map_err(Error::io("sync", folder))
 }
 
 /// Where a file is written before it is renamed to its name.
@@ -133,10 +134,8 @@ pub(super) fn create(
     file: &Path,
     write: impl FnOnce(&mut dyn Write) -> Result<SnapshotInfo, Error>,
 ) -> Result<SnapshotInfo, Error> {
-    use std::os::unix::fs::OpenOptionsExt as _;
-    let mut options = fs::OpenOptions::new();
-    options.write(true).create(true).truncate(true).mode(0o600);
-    let opened = options.open(file).map_err(Error::io("create", file))?;
+    let opened = platform::create_private_file(file, IfExists::Truncate)
+        .map_err(Error::io("create", file))?;
     let mut output = BufWriter::with_capacity(BLOCK_BYTES, Paced::new(opened));
     let written = write(&mut output);
     if written.is_err() {

@@ -2,10 +2,10 @@
 
 use std::fs;
 use std::io;
-use std::os::fd::AsRawFd as _;
-use std::os::unix::fs::{DirBuilderExt as _, FileExt as _, OpenOptionsExt as _};
 use std::path::Path;
 use std::sync::Arc;
+
+use strongroom_base::platform::{self, IfExists};
 
 use super::{File, Free, Lock, Vfs};
 
@@ -17,16 +17,16 @@ impl Vfs for Disk {
         if folder.is_dir() {
             return Ok(());
         }
-        fs::DirBuilder::new().recursive(true).mode(0o700).create(folder)?;
+        platform::create_directories(folder, 0o700)?;
         folder.parent().map_or(Ok(()), |parent| self.sync_folder(parent))
     }
 
     fn create(&self, path: &Path) -> io::Result<Arc<dyn File>> {
-        Ok(Arc::new(options().create_new(true).open(path)?))
+        Ok(Arc::new(platform::create_private_file(path, IfExists::Fail)?))
     }
 
     fn open(&self, path: &Path) -> io::Result<Arc<dyn File>> {
-        Ok(Arc::new(options().open(path)?))
+        Ok(Arc::new(fs::File::options().read(true).write(true).open(path)?))
     }
 
     fn list(&self, folder: &Path) -> io::Result<Vec<String>> {
@@ -49,19 +49,18 @@ impl Vfs for Disk {
 
     fn sync_folder(&self, folder: &Path) -> io::Result<()> {
         let folder = if folder.as_os_str().is_empty() { Path::new(".") } else { folder };
-        fs::File::open(folder)?.sync_all()
+        platform::sync_directory(folder)
     }
 
     fn free(&self, folder: &Path) -> io::Result<Free> {
-        let space = rustix::fs::statvfs(folder)?;
-        let bytes = space.f_bavail.saturating_mul(space.f_frsize);
+        let space = platform::disk_space(folder)?;
         // As btrfs tells it, which has no table of inodes.
-        let files = (space.f_files > 0).then_some(space.f_favail);
-        Ok(Free { bytes, files })
+        let files = (space.total_files > 0).then_some(space.available_files);
+        Ok(Free { bytes: space.available_bytes, files })
     }
 
     fn lock(&self, path: &Path) -> io::Result<Lock> {
-        let file = options().create(true).truncate(false).open(path)?;
+        let file = platform::create_private_file(path, IfExists::Keep)?;
         file.try_lock()?;
         Ok(Box::new(LockedFile(file)))
     }
@@ -79,49 +78,29 @@ impl Drop for LockedFile {
 
 impl File for fs::File {
     fn pwrite(&self, bytes: &[u8], offset: u64) -> io::Result<()> {
-        self.write_all_at(bytes, offset)
+        platform::write_all_at(self, bytes, offset)
     }
 
     fn pread(&self, buffer: &mut [u8], offset: u64) -> io::Result<()> {
-        self.read_exact_at(buffer, offset)
+        platform::read_exact_at(self, buffer, offset)
     }
 
     fn fdatasync(&self) -> io::Result<()> {
         self.sync_data()
     }
 
-    #[expect(unsafe_code, reason = "no library of ours has `sync_file_range(2)`")]
     fn write_back(&self) -> io::Result<()> {
-        let flags = libc::SYNC_FILE_RANGE_WRITE | libc::SYNC_FILE_RANGE_WAIT_AFTER;
-        // SAFETY: the file is open, and the call touches no memory.
-        if unsafe { libc::sync_file_range(self.as_raw_fd(), 0, 0, flags) } == 0 {
-            return Ok(());
-        }
-        let error = io::Error::last_os_error();
-        match error.raw_os_error() {
-            // Not every sandbox has it.
-            Some(libc::ENOSYS | libc::EPERM | libc::EOPNOTSUPP) => self.sync_data(),
-            _ => Err(error),
-        }
+        platform::write_back(self)
     }
 
     fn allocate(&self, bytes: u64) -> io::Result<()> {
-        match rustix::fs::fallocate(self, rustix::fs::FallocateFlags::empty(), 0, bytes) {
-            // Not every file system can; writing zeros will find out whether there is room.
-            Err(rustix::io::Errno::OPNOTSUPP) => self.set_len(bytes),
-            result => Ok(result?),
-        }
+        // If the file system reserves nothing, writing zeros will find out whether there is room.
+        platform::allocate(self, bytes)
     }
 
     fn bytes(&self) -> io::Result<u64> {
         Ok(self.metadata()?.len())
     }
-}
-
-fn options() -> fs::OpenOptions {
-    let mut options = fs::OpenOptions::new();
-    options.read(true).write(true).mode(0o600);
-    options
 }
 
 #[cfg(test)]

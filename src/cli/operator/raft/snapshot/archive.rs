@@ -1,12 +1,11 @@
 //! Opens and unpacks a local snapshot archive.
 
-use std::fs::{self, File, OpenOptions};
+use std::fs::{self, File};
 use std::io::{self, BufReader, Write};
-use std::os::fd::AsFd as _;
-use std::os::unix::fs::OpenOptionsExt as _;
 use std::path::{Path, PathBuf};
 
 use strongroom_backup::{self as backup, Meta, Unpacked};
+use strongroom_base::platform::{self, IfExists};
 use strongroom_base::rng::{Rng, SystemRng};
 
 use crate::failure::Failure;
@@ -15,7 +14,7 @@ use crate::failure::Failure;
 pub(super) fn open(path: &Path) -> io::Result<File> {
     // The descriptor is duplicated because a socket cannot be opened again by its name.
     if ["-", "/dev/stdin", "/dev/fd/0"].map(Path::new).contains(&path) {
-        return Ok(io::stdin().as_fd().try_clone_to_owned()?.into());
+        return platform::duplicate(&io::stdin());
     }
     File::open(path)
 }
@@ -52,9 +51,7 @@ impl State {
         let failed = |error: io::Error| {
             Failure::local(format!("Error unpacking to {}: {error}", file.display()))
         };
-        let mut options = OpenOptions::new();
-        let options = options.write(true).create_new(true).mode(0o600);
-        let to = options.open(&file).map_err(failed)?;
+        let to = platform::create_private_file(&file, IfExists::Fail).map_err(failed)?;
         match unpack(path, to) {
             Ok(unpacked) => Ok(Self { unpacked, file }),
             Err(failure) => {

@@ -1,12 +1,12 @@
 //! The `operator raft snapshot save` command.
 
 use std::io::{self, BufReader, Write as _};
-use std::os::unix::fs::MetadataExt as _;
 use std::path::{Path, PathBuf};
 
 use http_body_util::BodyExt as _;
 use hyper::body::Incoming;
 use strongroom_backup::{self as backup, BYTES_HEADER, Meta};
+use strongroom_base::platform;
 use strongroom_client::{GET, Request};
 use tokio::fs;
 use tokio::io::AsyncWriteExt as _;
@@ -78,7 +78,7 @@ impl Destination {
             return Ok(Self::Special);
         }
         // In a shared directory, another user could point a link at any file of ours.
-        if entry.is_symlink() && ![0, rustix::process::geteuid().as_raw()].contains(&entry.uid()) {
+        if entry.is_symlink() && !platform::is_ours_or_roots(&entry) {
             return Err(io::Error::other("it is a symbolic link that belongs to another user"));
         }
         match path.metadata()? {
@@ -169,7 +169,7 @@ fn partial_path(path: &Path) -> PathBuf {
 fn put_in_place(partial: &Path, path: &Path) -> io::Result<()> {
     std::fs::rename(partial, path)?;
     let folder = path.parent().filter(|folder| !folder.as_os_str().is_empty());
-    std::fs::File::open(folder.unwrap_or(Path::new(".")))?.sync_all()
+    platform::sync_directory(folder.unwrap_or(Path::new(".")))
 }
 
 /// `all` is about how many bytes there are, where the server says so.

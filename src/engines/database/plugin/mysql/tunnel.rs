@@ -19,10 +19,10 @@ use std::io;
 use std::sync::Arc;
 
 use mysql_async::{Conn, DriverError, Error, Opts, OptsBuilder};
-use nix::sys::socket::{setsockopt, sockopt};
 use rustls::pki_types::ServerName;
+use strongroom_base::platform::{self, Needs, UnixListener, UnixStream};
 use tokio::io::{AsyncRead, AsyncReadExt as _, AsyncWrite, AsyncWriteExt as _};
-use tokio::net::{TcpStream, UnixListener, UnixStream};
+use tokio::net::TcpStream;
 use tokio_rustls::TlsConnector;
 use tokio_rustls::client::TlsStream;
 
@@ -34,6 +34,8 @@ use super::super::stream::Encryption;
 /// Returns the error of the network, of TLS or of the database, or
 /// [`DriverError::NoClientSslFlagFromServer`] if the server does not offer TLS.
 pub(super) async fn connect(options: OptsBuilder, tls: &Encryption) -> Result<Conn, Error> {
+    // Only Linux has abstract sockets.
+    platform::require(Needs::Linux, "TLS to MySQL (`tls`, `tls_ca`)")?;
     let options = Opts::from(options);
     let host = options.ip_or_hostname();
     let name = if tls.server_name.is_empty() { host } else { &tls.server_name };
@@ -41,9 +43,7 @@ pub(super) async fn connect(options: OptsBuilder, tls: &Encryption) -> Result<Co
     let server = TcpStream::connect((host, options.tcp_port())).await?;
     server.set_nodelay(true)?;
     if let Some(idle) = options.tcp_keepalive() {
-        let seconds = u32::try_from(idle.as_secs()).unwrap_or(u32::MAX);
-        setsockopt(&server, sockopt::KeepAlive, &true).map_err(io::Error::from)?;
-        setsockopt(&server, sockopt::TcpKeepIdle, &seconds).map_err(io::Error::from)?;
+        platform::set_keepalive(&server, idle)?;
     }
     // An abstract address needs no writable directory and leaves nothing behind.
     let address = format!("\0strongroom-mysql-{}", uuid::Uuid::new_v4());
@@ -61,7 +61,7 @@ pub(super) async fn connect(options: OptsBuilder, tls: &Encryption) -> Result<Co
 async fn accept(listener: UnixListener) -> io::Result<UnixStream> {
     loop {
         let (stream, _) = listener.accept().await?;
-        if stream.peer_cred()?.pid() == i32::try_from(std::process::id()).ok() {
+        if platform::is_from_this_process(&stream)? {
             return Ok(stream);
         }
     }

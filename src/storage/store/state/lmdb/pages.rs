@@ -17,9 +17,9 @@
 
 use std::fs::File;
 use std::io::ErrorKind;
-use std::os::unix::fs::FileExt as _;
 use std::path::Path;
 
+use strongroom_base::platform;
 use strongroom_base::threads::Background;
 
 use crate::store::Error;
@@ -83,7 +83,8 @@ impl Source<'_> {
     fn read(&self, offset: u64, length: u64) -> Result<Vec<u8>, Error> {
         self.require(offset, length)?;
         let mut bytes = vec![0; length as usize];
-        self.file.read_exact_at(&mut bytes, offset).map_err(Error::io("read", self.path))?;
+        platform::read_exact_at(&self.file, &mut bytes, offset)
+            .map_err(Error::io("read", self.path))?;
         Ok(bytes)
     }
 
