@@ -54,7 +54,9 @@ pub(super) fn read(directory: &Path) -> Result<Vec<Group>, String> {
         groups.extend(parsed.map_err(|error| format!("{}: {error}", file.display()))?);
     }
     let mut titles = std::collections::BTreeSet::new();
-    match groups.iter().flat_map(Group::rows).find(|row| !titles.insert(row.title.clone())) {
+    let repeated =
+        groups.iter().flat_map(Group::rows).find(|row| !titles.insert(row.title.clone()));
+    match repeated {
         Some(row) => Err(format!("two rows have the title {:?}", row.title)),
         None => Ok(groups),
     }
@@ -71,7 +73,8 @@ pub(super) fn parse(text: &str) -> Result<Vec<Group>, String> {
         };
         added.map_err(|error| format!("line {}: {error}", index + 1))?;
     }
-    match groups.iter().flat_map(Group::rows).find(|row| !row.timed.contains(" => ")) {
+    let unchecked = groups.iter().flat_map(Group::rows).find(|row| !row.timed.contains(" => "));
+    match unchecked {
         Some(row) => Err(format!("the row {:?} needs a `time` line with a check", row.title)),
         None => Ok(groups),
     }
