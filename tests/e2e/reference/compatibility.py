@@ -126,20 +126,16 @@ def _shown(name: str) -> str:
 
 
 def _fields(rows: list[Row], state: str) -> str:
-    """Returns a table with one row for the fields of a mount that share a reason."""
+    """Returns a table with one row for the fields that share a reason."""
     groups = collections.defaultdict(list)
     for row in rows:
         if row.state == state:
-            groups[_mount(row.path), row.why].append(row)
+            groups[row.why].append(row)
     cells = (
-        [_paths(group), markdown.codes(sorted({row.field for row in group})), markdown.sentence(why)]
-        for (_, why), group in groups.items()
+        [markdown.codes(sorted({row.field for row in group})), _paths(group), markdown.sentence(why)]
+        for why, group in groups.items()
     )
-    return markdown.table(["Paths", "Fields", "Reason"], cells)
-
-
-def _mount(path: str) -> str:
-    return "/".join(path.split("/")[1 : 3 if path.startswith("/auth/") else 2])
+    return markdown.table(["Fields", "Paths", "Reason"], cells)
 
 
 def _paths(group: list[Row]) -> str:
