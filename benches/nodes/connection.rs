@@ -79,13 +79,14 @@ impl Certificate {
     pub(crate) fn new(folder: &Path) -> Arc<Self> {
         let hosts = (1..=3).map(zone_host).chain([Ipv4Addr::LOCALHOST]);
         let names: Vec<_> = hosts.map(|host| host.to_string()).collect();
-        let made = rcgen::generate_simple_self_signed(names).unwrap();
+        let pair = rcgen::KeyPair::generate_for(&rcgen::PKCS_ECDSA_P256_SHA256).unwrap();
+        let made = rcgen::CertificateParams::new(names).unwrap().self_signed(&pair).unwrap();
         let (certificate, key) = (folder.join("certificate.pem"), folder.join("key.pem"));
         fs::create_dir_all(folder).unwrap();
-        fs::write(&certificate, made.cert.pem()).unwrap();
-        fs::write(&key, made.signing_key.serialize_pem()).unwrap();
-        let key_der = made.signing_key.serialize_der();
-        Arc::new(Self { certificate, key, der: made.cert.der().clone(), key_der })
+        fs::write(&certificate, made.pem()).unwrap();
+        fs::write(&key, pair.serialize_pem()).unwrap();
+        let key_der = pair.serialize_der();
+        Arc::new(Self { certificate, key, der: made.der().clone(), key_der })
     }
 
     fn connector(&self, protocol: &[u8], address: &Address) -> TlsConnector {

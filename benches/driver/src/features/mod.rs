@@ -263,7 +263,7 @@ fn constants() -> Variables {
     variables.set("kib", "p".repeat(1024));
     // Without padding, so that copies can be joined. It decodes to 1,026 bytes.
     variables.set("kib64", "A".repeat(1368));
-    let key = rcgen::KeyPair::generate().unwrap();
+    let key = rcgen::KeyPair::generate_for(&rcgen::PKCS_ECDSA_P256_SHA256).unwrap();
     let signer = EcdsaKeyPair::from_pkcs8(&ECDSA_P256_SHA256_FIXED_SIGNING, &key.serialize_der());
     let now = std::time::UNIX_EPOCH.elapsed().unwrap().as_secs();
     let claims = json!({ "sub": "app", "aud": "bench", "nbf": now - 60, "exp": now + 72 * 3600 });
