@@ -11,7 +11,7 @@
 //! The last two are kept as distances from the monotonic clock, so they change only when a
 //! method here says so.
 
-use std::sync::atomic::{AtomicI64, AtomicU64};
+use std::sync::atomic::{AtomicI64, AtomicU64, Ordering::SeqCst};
 use std::time::Duration;
 
 use parking_lot::{Mutex, MutexGuard};
