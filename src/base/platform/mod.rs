@@ -26,6 +26,8 @@ use std::fs::File;
 use std::io;
 use std::net::IpAddr;
 use std::path::Path;
+use std::sync::OnceLock;
+use std::time::Duration;
 
 pub use self::kernel::{
     CA_BUNDLES, CA_DIRECTORIES, ServiceManager, allocate, disable_huge_pages, discard_stack_below,
@@ -53,7 +55,7 @@ pub use self::os::sockets::{
 };
 pub use self::os::system::{
     HOME_VARIABLES, address_space_limit, group_id, host_name, kernel_version, open_file_limit,
-    physical_memory_bytes, raise_open_file_limit, run_main, uptime, user_id, user_name,
+    physical_memory_bytes, raise_open_file_limit, uptime, user_id, user_name,
 };
 pub use self::os::terminal::HiddenInput;
 #[cfg(unix)]
@@ -92,6 +94,17 @@ pub fn unsupported(what: &str) -> io::Error {
     io::Error::new(io::ErrorKind::Unsupported, text)
 }
 
+/// Runs the program, with the stack and the terminal that it expects.
+pub fn run_main<T: Send + 'static>(main: fn() -> T) -> T {
+    MAIN_BEGUN.get_or_init(uptime);
+    os::system::run_main(main)
+}
+
+/// Returns the time since [`run_main`] was called, if it was.
+pub fn time_in_main() -> Option<Duration> {
+    Some(uptime().saturating_sub(*MAIN_BEGUN.get()?))
+}
+
 /// Creates a file with mode 0600, as [`create_file`] does.
 pub fn create_private_file(path: &Path, if_exists: IfExists) -> io::Result<File> {
     create_file(path, if_exists, 0o600)
@@ -103,7 +116,7 @@ pub fn duplicate_connection(connection: &impl AsSocket) -> io::Result<std::net::
 }
 
 /// Sends TCP keepalive probes once a connection has been idle for this long.
-pub fn set_keepalive(connection: &impl AsSocket, idle: std::time::Duration) -> io::Result<()> {
+pub fn set_keepalive(connection: &impl AsSocket, idle: Duration) -> io::Result<()> {
     let keepalive = socket2::TcpKeepalive::new().with_time(idle);
     socket2::SockRef::from(connection).set_tcp_keepalive(&keepalive)
 }
@@ -198,3 +211,5 @@ impl Interface {
         os::system::interfaces()
     }
 }
+
+static MAIN_BEGUN: OnceLock<Duration> = OnceLock::new();

@@ -26,7 +26,9 @@ pub(super) fn gauges() {
 
 /// Since the process began.
 pub(super) fn uptime() -> Option<Duration> {
-    let up = platform::read_kernel_file("/proc/uptime")?;
+    let Some(up) = platform::read_kernel_file("/proc/uptime") else {
+        return platform::time_in_main();
+    };
     let up: f64 = up.split_ascii_whitespace().next()?.parse().ok()?;
     Duration::try_from_secs_f64((up - start_after_boot()?).max(0.0)).ok()
 }

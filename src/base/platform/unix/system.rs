@@ -13,9 +13,7 @@ use rustix::time::{ClockId, clock_gettime};
 
 use crate::platform::{Interface, read_kernel_file};
 
-/// Runs the program, with the stack and the terminal that it expects.
-#[inline]
-pub fn run_main<T: Send + 'static>(main: fn() -> T) -> T {
+pub(in crate::platform) fn run_main<T: Send + 'static>(main: fn() -> T) -> T {
     main()
 }
 

@@ -13,7 +13,7 @@ use super::files::OWNER;
 use crate::platform::{Interface, unsupported};
 
 /// The first thread's stack is only 1 or 2 MiB, so the program runs on another.
-pub fn run_main<T: Send + 'static>(main: fn() -> T) -> T {
+pub(in crate::platform) fn run_main<T: Send + 'static>(main: fn() -> T) -> T {
     super::terminal::enable_escape_sequences();
     match std::thread::Builder::new().name("main".into()).stack_size(STACK_BYTES).spawn(main) {
         Ok(thread) => thread.join().unwrap_or_else(|panic| std::panic::resume_unwind(panic)),
