@@ -53,7 +53,10 @@ class Pages(CloudCase):
             "AZURE_POD_IDENTITY_AUTHORITY_HOST": self.internet.listen(estate.compute.metadata_of(estate.web)),
         }
         run_example(server, "auth/azure.md", "Set-up", self.home, env=env)
-        run_example(server, "auth/azure.md", "Example", self.home, env=env, replace={"web-1": "web"})
+        # The stand-in's metadata service has no default identity for each VM.
+        login = "-method=azure role=web"
+        replace = {"web-1": "web", login: f"{login} client_id={estate.web.identity.client_id}"}
+        run_example(server, "auth/azure.md", "Example", self.home, env=env, replace=replace)
 
     def test_gcp(self):
         google = Google()

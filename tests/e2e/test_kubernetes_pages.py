@@ -86,7 +86,7 @@ class Pages(CloudCase):
             process = self.start(pod, init, binary)
             self.assertEqual(process.popen.wait(harness.COMMAND_SECONDS_MAX), 0, process.output())
             self.assertEqual(file.read_text(), "password = first\n")
-        self.start(pod, sidecar)
+        self.start(pod, sidecar).wait_for_output("taking over the token")
         self.expect(self.server.write("secret/data/shop", {"data": {"password": "second"}}), 200)
         wait_for("the change", lambda: file.read_text() == "password = second\n")
 
