@@ -166,7 +166,8 @@ fn create(call: &mut Call<'_>, input: CreateSecretId, id: &Secret<String>) -> Re
     data.insert("secret_id".into(), id.expose().clone().into());
     data.insert("secret_id_accessor".into(), secret.accessor.into());
     data.insert("secret_id_num_uses".into(), num_uses.into());
-    data.insert("secret_id_ttl".into(), ttl.into());
+    // Clients plan their rotation by this value, so it is the capped lifetime, as in Vault.
+    data.insert("secret_id_ttl".into(), lives.into());
     Ok(Reply::data(data))
 }
 

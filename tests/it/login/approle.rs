@@ -82,6 +82,16 @@ fn program_logs_in_by_role_and_secret_id() {
 }
 
 #[test]
+fn new_secret_id_reports_the_lifetime_that_the_mount_allows() {
+    let server = with_role(&json!({"secret_id_ttl": "2h"}));
+    server.write("sys/auth/approle/tune", &json!({"max_lease_ttl": "1h"})).unwrap();
+    let drawn = draw(&server, &json!({}));
+    assert_eq!(drawn["secret_id_ttl"], 3600);
+    server.set_time(3600);
+    assert_eq!(refusal(try_login(&server, &drawn["secret_id"])), REFUSED);
+}
+
+#[test]
 fn secret_id_has_as_many_uses_and_as_long_as_it_was_given() {
     let server = with_role(&json!({"secret_id_num_uses": 3, "secret_id_ttl": "10m"}));
     for (params, expected) in [
