@@ -10,7 +10,7 @@ import manual
 from cloud import CloudCase
 from databases import program
 from harness import wait_for
-from kube_apiserver import Kubernetes
+from kube_apiserver import Kubernetes, run_with_account
 
 LOGINS, SECRETS = "auth/kubernetes.md", "applications/kubernetes.md"
 
@@ -59,9 +59,10 @@ class Pages(CloudCase):
             config = config.replace(shown, used)
         (self.home / "agent.hcl").write_text(config)
 
-    def start(self, pod, container, binary=harness.STRONGROOM):
+    def start(self, account, container, binary=harness.STRONGROOM):
         arguments = [one.replace("/etc/agent", str(self.home)) for one in container["args"]]
-        process = self.kubernetes.run_in(pod, [str(pathlib.Path(binary).resolve()), *arguments], {})
+        command = [str(pathlib.Path(binary).resolve()), *arguments]
+        process = run_with_account(self.folder, container["name"], account, command, {})
         self.addCleanup(process.kill)
         return process
 
@@ -81,12 +82,14 @@ class Pages(CloudCase):
 
         self.write_agent_config()
         file, [init], [_, sidecar] = self.home / "shop.ini", pod["spec"]["initContainers"], pod["spec"]["containers"]
+        # The containers of a pod share one token, from which the agents derive the key of their handover.
+        account = {"token": self.kubernetes.token_of(pod)}
         for binary in (program("vault"), harness.STRONGROOM):
             file.unlink(missing_ok=True)
-            process = self.start(pod, init, binary)
+            process = self.start(account, init, binary)
             self.assertEqual(process.popen.wait(harness.COMMAND_SECONDS_MAX), 0, process.output())
             self.assertEqual(file.read_text(), "password = first\n")
-        self.start(pod, sidecar).wait_for_output("taking over the token")
+        self.start(account, sidecar).wait_for_output("taking over the token")
         self.expect(self.server.write("secret/data/shop", {"data": {"password": "second"}}), 200)
         wait_for("the change", lambda: file.read_text() == "password = second\n")
 
