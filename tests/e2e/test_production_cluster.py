@@ -22,6 +22,7 @@ from over_tls import ServerOverTls, openssl
 GUIDE = "operations/production-cluster.md"
 PASSWORD = "a long password"
 OWN_GROUP = {"-g strongroom": f"-g {os.getgid()}"}
+RECORDS = r"(?m)^Records +[1-9]"
 AUDIT_LOGS = "/var/log/strongroom/"
 
 
@@ -167,7 +168,9 @@ class ProductionCluster(Case):
     def saved_snapshot(self, schedule):
         path = f"sys/storage/raft/snapshot-auto/status/{schedule}"
         url = wait_for("a snapshot", lambda: self.admin.read(path).data()["last_snapshot_url"])
-        return harness.run_strongroom("operator", "raft", "snapshot", "verify", url.removeprefix("file://")).stdout
+        done = harness.run_strongroom("operator", "raft", "snapshot", "verify", url.removeprefix("file://"))
+        self.assertEqual(done.returncode, 0, done.stderr)
+        return done.stdout
 
     def test_the_guide_ends_with_tls_audit_an_administrator_snapshots_and_no_root_token(self):
         printed = self.operator.follow(GUIDE, "11. Check the cluster")
@@ -179,7 +182,7 @@ class ProductionCluster(Case):
             self.expect(host.api.read("auth/token/lookup-self", token=self.root_token), 403)
             own = self.expect(host.api.read("auth/token/lookup-self", token=self.admin.token), 200).data()
             self.assertEqual(own["policies"], ["admin", "default"])
-        self.assertIn("The snapshot is intact.", self.saved_snapshot("hourly"))
+        self.assertRegex(self.saved_snapshot("hourly"), RECORDS)
         self.assertGreaterEqual(self.admin.delete("sys/audit/file").status, 400)
         records = "".join(log.read_text() for h in self.hosts for log in h.folder.glob("var/log/strongroom/audit*"))
         self.assertIn("sys/policies/acl/admin", records)
@@ -187,9 +190,9 @@ class ProductionCluster(Case):
 
     def test_the_backup_pages_recover_and_restore_a_secret(self):
         self.put("saved")
-        self.assertIn("The snapshot is intact.", self.follow("operations/backup.md", "Saving a snapshot"))
+        self.assertRegex(self.follow("operations/backup.md", "Saving a snapshot"), RECORDS)
         streamed = self.follow("operations/backup.md", "Streaming a snapshot", {"ssh backup-host": "sh -c"})
-        self.assertIn("The snapshot is intact.", streamed)
+        self.assertRegex(streamed, RECORDS)
         self.put("changed")
         self.follow("operations/backup.md", "Recovering single secrets")
         self.assertEqual([self.password(), self.password("old-db")], ["saved", "saved"])
@@ -197,7 +200,7 @@ class ProductionCluster(Case):
         self.follow("operations/backup.md", "Restoring a snapshot")
         self.assertEqual(self.password(), "saved")
         self.follow("operations/automatic-snapshots.md", "Snapshots in a directory", self.backups)
-        self.assertIn("The snapshot is intact.", self.saved_snapshot("daily"))
+        self.assertRegex(self.saved_snapshot("daily"), RECORDS)
 
     def test_the_compliance_page_produces_its_evidence(self):
         self.put("evidence")
@@ -210,11 +213,11 @@ class ProductionCluster(Case):
         self.expect(self.admin.delete("auth/userpass/users/leaver"), 204)
         for heading, replace, evidence in (
             ("Who has access", None, ["alice", "admin"]),
-            ("Who accessed a secret", logs, [r"userpass-alice.* read .*secret/data/billing/db.* admin"]),
+            ("Who accessed a secret", logs, [r" read +secret/data/billing/db +userpass-alice.* admin"]),
             ("Identities and sessions", None, ["userpass/", r"token_max_ttl +8h"]),
             ("Logins and changes", logs, ["login/mallory", "acl/reviewed", "users/leaver", "secret/data/billing/db"]),
             ("Integrity of the audit log", logs, ['"healthy"', "The log is intact"]),
-            ("Encryption", None, [r"Threshold +3", "Key Term", "max_operations", "tls_cert_file"]),
+            ("Encryption", None, [r"Threshold +3", "Key Term", "max_operations", '"tls_disable": false']),
             ("Backups and recovery tests", None, [r"retain +48", r"saved and verified \d+ records"]),
         ):
             printed = self.follow("operations/compliance.md", heading, replace)
