@@ -1,8 +1,11 @@
-//! Parses password policies and generates passwords by them. The caller supplies the randomness.
+//! Passwords, and the policies that generate them. The caller supplies the randomness.
+
+mod stored;
 
 use std::collections::BTreeSet;
 
 use serde_json::Value;
+pub use stored::Password;
 use strongroom_base::hcl::{self, Body, Item, Node};
 use strongroom_base::rng::Rng;
 use strongroom_base::secret::Secret;

@@ -7,8 +7,8 @@ use serde_json::{Value, json};
 use strongroom_base::clock::Timestamp;
 use strongroom_providers::Error;
 use strongroom_providers::azure::{Api, Credential, odata_string};
+use strongroom_sdk::password::Password;
 
-use super::password::Password;
 use super::retry::Deadline;
 
 /// A client of Graph for one run of a handler.

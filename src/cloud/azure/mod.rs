@@ -2,7 +2,6 @@
 
 pub mod auth;
 mod graph;
-mod password;
 mod retry;
 pub mod root_password;
 pub mod secrets;

@@ -31,12 +31,12 @@ use strongroom_providers::azure::{Credential, Settings};
 use strongroom_providers::{Environment, Error as ProviderError, Exchange};
 use strongroom_sdk::framework::{Call, Engine, Intent, NoParams, PendingIntent, Route};
 use strongroom_sdk::intent::StoredIntent;
+use strongroom_sdk::password::Password;
 use strongroom_sdk::request::Error;
 use strongroom_sdk::root_rotation::{self, Due, RootRotation};
 
 pub(super) use self::import::{SOURCE_ROTATION, SourcePassword};
 use super::graph::{Graph, Object, Owner};
-use super::password::Password;
 use super::retry::{Deadline, unless_hopeless};
 use crate::failure::failure;
 

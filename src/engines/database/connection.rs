@@ -10,13 +10,14 @@ use strongroom_base::record::Revision;
 use strongroom_sdk::framework::Call;
 use strongroom_sdk::keyed_lock::KeyedLock;
 use strongroom_sdk::name_template::{Template, TemplateContext};
+use strongroom_sdk::password::Password;
 use strongroom_sdk::request::Error;
 use tokio::sync::OwnedMutexGuard;
 
 use super::TEMPLATE_FIELDS;
 use super::creds::MAY_BE_UNDER_WAY;
+use super::names;
 use super::plugin::{Builtin, Database, Details, Plugins};
-use super::{Password, names};
 
 #[derive(Clone, Debug, Default, Deserialize, Serialize)]
 #[serde(default)]

@@ -8,9 +8,10 @@ use strongroom_base::clock::Timestamp;
 use strongroom_base::rng::Rng;
 use strongroom_sdk::framework::Call;
 use strongroom_sdk::name_template::Template;
+use strongroom_sdk::password::Password;
 use strongroom_sdk::request::Error;
 
-use super::{Password, State, password};
+use super::{State, password};
 use crate::pki::{ClientAuthority, ClientKey, rsa_key};
 
 #[derive(Clone, Copy, Debug, Default, Deserialize, Eq, PartialEq, Serialize)]

@@ -6,6 +6,7 @@ use serde_json::Value;
 use strongroom_base::clock::Timestamp;
 use strongroom_sdk::import::{Fields, Import, Importer, SourceLease, UnfinishedRotations};
 use strongroom_sdk::intent::StoredIntent;
+use strongroom_sdk::password::Password;
 use strongroom_sdk::request::{Error, Lease, Params};
 use strongroom_sdk::schedule::Schedule;
 
@@ -14,7 +15,7 @@ use super::creds::User;
 use super::role::{self, Role};
 use super::rotation::Rotation;
 use super::static_role::{self, StaticRole};
-use super::{Password, ROTATE, ROTATE_STATIC_ROLE, USER, connection, names};
+use super::{ROTATE, ROTATE_STATIC_ROLE, USER, connection, names};
 
 /// Converts a mount of the source.
 pub const IMPORTER: Importer = Importer::new(records).leases(lease);

@@ -23,7 +23,6 @@ mod static_role;
 
 pub use connection::State;
 pub use import::IMPORTER;
-pub use password::Password;
 pub use rotation::ROTATE_STATIC_ROLE;
 use strongroom_sdk::framework::{Engine, Overlap, Route, SecretType};
 use strongroom_sdk::request::Operation;

@@ -13,6 +13,7 @@ use strongroom_base::telemetry::watched;
 use strongroom_sdk::expiry::Outcome;
 use strongroom_sdk::framework::{Call, Intent, PendingIntent, PeriodicTask, TaskContext};
 use strongroom_sdk::intent::StoredIntent;
+use strongroom_sdk::password::Password;
 use strongroom_sdk::request::{Error, Reply};
 
 use super::connection::Connection;
@@ -21,7 +22,7 @@ use super::password::generate;
 use super::plugin::{Failure, FailureKind, Login};
 use super::role::{Name, supported};
 use super::static_role::{StaticRole, new_key};
-use super::{DUE, Password, ROTATE, ROTATE_ROOT, State, connection, events, root, static_role};
+use super::{DUE, ROTATE, ROTATE_ROOT, State, connection, events, root, static_role};
 
 #[derive(Deserialize, Serialize)]
 pub(super) struct Rotation {

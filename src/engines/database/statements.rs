@@ -7,9 +7,8 @@
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD as BASE64;
 use serde_json::Value;
+use strongroom_sdk::password::Password;
 use strongroom_sdk::request::Error;
-
-use super::Password;
 
 /// How a database reads quotes and comments.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]

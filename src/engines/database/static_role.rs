@@ -9,6 +9,7 @@ use serde_json::{Map, Value, json};
 use strongroom_base::clock::Timestamp;
 use strongroom_base::secret::Secret;
 use strongroom_sdk::framework::{Call, Intent, NoParams, Seconds, Unsupported};
+use strongroom_sdk::password::Password;
 use strongroom_sdk::request::{Error, Reply};
 use strongroom_sdk::schedule::Schedule;
 
@@ -17,7 +18,7 @@ use super::credential::Credential;
 use super::password::generate;
 use super::role::{self, Name};
 use super::rotation::{Rotation, apply, file_next};
-use super::{Password, State, events, names, statements};
+use super::{State, events, names, statements};
 
 #[derive(Clone, Debug, Default, Deserialize, Serialize)]
 #[serde(default)]

@@ -13,10 +13,10 @@ use strongroom_client::HttpClient;
 use strongroom_providers::kubernetes::{Pod, host_url};
 use strongroom_sdk::destination::{self, Credential, Destinations};
 use strongroom_sdk::framework::NoParams;
+use strongroom_sdk::password::Password;
 use strongroom_sdk::request::{Error, Reply};
 
 use super::Call;
-use crate::database::Password;
 use crate::management::check_url;
 
 /// The stored configuration.

@@ -2,6 +2,7 @@
 
 use strongroom_providers::kubernetes::Pod;
 use strongroom_sdk::import::{Fields, Import, Importer, SourceLease};
+use strongroom_sdk::password::Password;
 use strongroom_sdk::request::{Error, Lease, Params};
 
 use super::config::{Config, KEY, Settings, Surroundings, parse_token};
@@ -9,7 +10,7 @@ use super::creds::{Issued, SERVICE_ACCOUNT, TOKEN};
 use super::objects::{Created, Kind, Location};
 use super::role::{self, Role, check_name};
 use super::roles::role_type;
-use crate::database::{Password, names};
+use crate::database::names;
 
 pub(super) const IMPORTER: Importer = Importer::new(records).leases(lease);
 

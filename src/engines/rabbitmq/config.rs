@@ -8,11 +8,11 @@ use strongroom_base::secret::Secret;
 use strongroom_sdk::framework::{NoParams, Renewal, Seconds};
 use strongroom_sdk::generated;
 use strongroom_sdk::name_template::Template;
+use strongroom_sdk::password::Password;
 use strongroom_sdk::request::Error;
 
 use super::Call;
 use super::broker::{Broker, check_name};
-use crate::database::Password;
 use crate::management::{check_url, parse_template, sample_name, unsigned};
 
 /// The stored connection.

@@ -16,13 +16,13 @@ use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
 use serde_json::json;
 use strongroom_sdk::framework::{Intent, Leased, PendingIntent, Renewal};
+use strongroom_sdk::password::Password;
 use strongroom_sdk::request::{Error, Lease, Reply};
 
 use super::Call;
 use super::broker::{Broker, check_name};
 use super::config::{Connection, lease_terms};
 use super::roles::{Name, Role};
-use crate::database::Password;
 use crate::management::{Progress, Removal, conclude_rollback, generate_name};
 
 /// The intent of a request.

@@ -2,12 +2,13 @@
 
 use strongroom_sdk::framework::Seconds;
 use strongroom_sdk::import::{Fields, Import, Importer, SourceLease};
+use strongroom_sdk::password::Password;
 use strongroom_sdk::request::{Error, Lease, Params};
 
 use super::config::{CONNECTION, Connection, LEASE, LeaseTerms};
 use super::creds::{SECRET, User};
 use super::roles::{self, Role};
-use crate::database::{Password, names};
+use crate::database::names;
 use crate::management::{check_url, sample_name};
 
 pub(super) const IMPORTER: Importer = Importer::new(records).leases(lease);

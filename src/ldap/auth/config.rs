@@ -7,13 +7,14 @@ use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value};
 use strongroom_sdk::framework::NoParams;
 use strongroom_sdk::generated;
+use strongroom_sdk::password::Password;
 use strongroom_sdk::request::{Error, Reply};
 use strongroom_sdk::root_rotation::{self, RootRotation, RotationFields};
 use strongroom_sdk::token_parameters::{TokenParameters, TokenParametersInput};
 
 use super::{Call, Route, directory};
 use crate::client::root::RootConfig;
-use crate::client::{Password, Schema, Settings, SettingsFields, SettingsView, check_urls};
+use crate::client::{Schema, Settings, SettingsFields, SettingsView, check_urls};
 
 pub(super) fn route() -> Route {
     Route::new("config", "Configure the directory, and the tokens that its users get.")

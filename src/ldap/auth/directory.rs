@@ -4,13 +4,13 @@
 //! Otherwise the bind comes first, under a name that is built from the login name, and the entry is
 //! read with the user's own rights.
 
+use strongroom_sdk::password::Password;
 use strongroom_sdk::request::Error;
 
 use super::groups;
 use super::name::Name;
 use crate::client::{
-    self, Code, Connection, Entry, Filter, FilterTemplate, Password, Scope, Search, Settings,
-    escape_dn,
+    self, Code, Connection, Entry, Filter, FilterTemplate, Scope, Search, Settings, escape_dn,
 };
 
 /// A user whose password the directory has accepted.

@@ -5,9 +5,11 @@
 
 use std::collections::BTreeSet;
 
+use strongroom_sdk::password::Password;
+
 use crate::client::{
-    Code, Connection, Entry, Error, Filter, FilterTemplate, Password, Scope, Search, Settings,
-    escape_dn, parse_dn,
+    Code, Connection, Entry, Error, Filter, FilterTemplate, Scope, Search, Settings, escape_dn,
+    parse_dn,
 };
 
 /// Returns whether the configuration asks for groups.

@@ -7,6 +7,7 @@ use serde::Deserialize;
 use serde_json::Map;
 use strongroom_base::secret::Secret;
 use strongroom_sdk::framework::{self, LoginTerms};
+use strongroom_sdk::password::Password;
 use strongroom_sdk::policy_names::sanitize_names;
 use strongroom_sdk::request::{Auth, Error, Params, Reply, TokenType};
 
@@ -14,7 +15,6 @@ use super::config::Config;
 use super::directory::{self, Account, Failure};
 use super::name::Name;
 use super::{Call, Route, mappings};
-use crate::client::Password;
 
 pub(super) fn route() -> Route {
     Route::new("login/{username...}", "Exchange a directory account's password for a token.")

@@ -3,12 +3,13 @@
 use std::time::Duration;
 
 use ldap3::asn1::{PL, StructureTag};
+use strongroom_sdk::password::Password;
 use tokio::io::BufReader;
 use tokio::time::timeout;
 
 use super::transport::{Server, Stream};
 use super::wire::{self, Message, enumerated, integer, malformed, sequence, text};
-use super::{Code, Error, Filter, Password, Schema, Settings};
+use super::{Code, Error, Filter, Schema, Settings};
 
 /// A bound connection to one server. Each operation is limited by `request_timeout`.
 pub struct Connection {

@@ -9,8 +9,8 @@ mod error;
 mod filter;
 pub mod import;
 mod names;
-mod password;
 pub mod root;
+mod schema;
 mod settings;
 mod transport;
 mod wire;
@@ -19,7 +19,7 @@ pub use connection::{Change, Connection, Entry, Operation, Scope, Search};
 pub use error::{Code, Error};
 pub use filter::{Filter, FilterTemplate};
 pub use names::{escape_dn, escape_filter, parse_dn};
-pub use password::{Password, Schema};
+pub use schema::Schema;
 pub use settings::{Settings, SettingsFields, SettingsView};
 pub use transport::check_urls;
 

@@ -17,10 +17,11 @@ use strongroom_sdk::event::Event;
 use strongroom_sdk::framework::{Call, Engine, Intent, NoParams, PendingIntent, Route};
 use strongroom_sdk::intent::StoredIntent;
 use strongroom_sdk::mount::Table;
+use strongroom_sdk::password::Password;
 use strongroom_sdk::request::Error;
 use strongroom_sdk::root_rotation::{DUE, Due, RootRotation};
 
-use super::{Code, Connection, Filter, Operation, Password, Schema, Scope, Search, Settings};
+use super::{Code, Connection, Filter, Operation, Schema, Scope, Search, Settings};
 
 /// A plugin's stored configuration.
 pub trait RootConfig: Serialize + DeserializeOwned + Send + Sync + 'static {

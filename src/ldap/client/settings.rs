@@ -8,12 +8,13 @@ use strongroom_base::clock::Timestamp;
 use strongroom_base::secret::Secret;
 use strongroom_sdk::destination::{Credential, Destinations, check_change};
 use strongroom_sdk::framework::{Call, Seconds};
+use strongroom_sdk::password::Password;
 use strongroom_sdk::request::Error;
 
 use super::names::is_attribute;
 use super::root::Rotation;
 use super::transport::tls_config;
-use super::{FilterTemplate, Password, check_urls, parse_dn};
+use super::{FilterTemplate, check_urls, parse_dn};
 
 /// The request fields. A configuration's input includes them with `#[serde(flatten)]`.
 #[derive(Default, Deserialize, JsonSchema)]

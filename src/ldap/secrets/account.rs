@@ -6,12 +6,12 @@
 use serde::{Deserialize, Serialize};
 use strongroom_base::clock::Timestamp;
 use strongroom_sdk::framework::Call;
+use strongroom_sdk::password::Password;
 use strongroom_sdk::request::Error;
 
 use super::State;
 use super::enrollment::Import;
 use super::names::{account_id, entry_id};
-use crate::client::Password;
 
 #[derive(Clone, Default, Deserialize, Serialize)]
 #[serde(default)]

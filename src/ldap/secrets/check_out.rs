@@ -10,6 +10,7 @@ use std::time::Duration;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use strongroom_sdk::framework::{Call, Intent, Leased, Renewal, Seconds};
+use strongroom_sdk::password::Password;
 use strongroom_sdk::request::{Error, Lease, Params, Reply};
 
 use super::account::{Account, Loan};
@@ -18,7 +19,6 @@ use super::directory::{Directory, Failure};
 use super::library::Set;
 use super::names::{self, Name, account_id};
 use super::{State, events, rotation, seconds};
-use crate::client::Password;
 
 /// The type of a check-out's lease.
 pub(super) const CHECK_OUT: &str = "check_out";

@@ -8,13 +8,14 @@ use serde::{Deserialize, Serialize};
 use strongroom_base::clock::Timestamp;
 use strongroom_sdk::framework::{Call, NoParams, Unsupported};
 use strongroom_sdk::generated;
+use strongroom_sdk::password::Password;
 use strongroom_sdk::request::Error;
 use strongroom_sdk::root_rotation::{RootRotation, RotationFields};
 
 use super::names::{account_id, entry_id};
 use super::{State, events};
 use crate::client::root::RootConfig;
-use crate::client::{Password, Schema, Settings, SettingsFields, SettingsView, parse_dn};
+use crate::client::{Schema, Settings, SettingsFields, SettingsView, parse_dn};
 
 #[derive(Clone, Default, Deserialize, Serialize)]
 #[serde(default)]

@@ -11,6 +11,7 @@ use std::time::Duration;
 use serde::{Deserialize, Serialize};
 use strongroom_base::clock::Timestamp;
 use strongroom_sdk::framework::{Call, Intent, Leased, PendingIntent, Renewal, TtlTerms};
+use strongroom_sdk::password::Password;
 use strongroom_sdk::request::{Error, Lease, Params, Reply};
 
 use super::config::Config;
@@ -20,7 +21,6 @@ use super::names::{Name, entry_id};
 use super::role::{Fields, Role};
 use super::undo::{self, Progress};
 use super::{State, events};
-use crate::client::Password;
 
 /// The type of a user's lease.
 pub(super) const USER: &str = "user";

@@ -4,14 +4,14 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use strongroom_sdk::framework::Call;
+use strongroom_sdk::password::Password;
 use strongroom_sdk::request::Error;
 
 use super::State;
 use super::config::Config;
 use super::ldif::{Action, Record};
 use crate::client::{
-    self, Change, Code, Connection, Entry, Filter, FilterTemplate, Password, Scope, Search,
-    Settings,
+    self, Change, Code, Connection, Entry, Filter, FilterTemplate, Scope, Search, Settings,
 };
 
 pub(super) struct Directory {

@@ -4,6 +4,7 @@ mod accounts;
 
 use strongroom_base::clock::Timestamp;
 use strongroom_sdk::import::{Fields, Import, Importer, SourceLease};
+use strongroom_sdk::password::Password;
 use strongroom_sdk::request::{Error, Lease, Params};
 use strongroom_sdk::root_rotation::RootRotation;
 
@@ -12,9 +13,9 @@ use super::config::Config;
 use super::creds::{USER, User};
 use super::names;
 use super::role::{self, Role};
+use crate::client::SettingsView;
 use crate::client::import::{fold_names, schema, settings};
 use crate::client::root::RootConfig as _;
-use crate::client::{Password, SettingsView};
 
 pub(super) const IMPORTER: Importer = Importer::new(records).leases(lease);
 

@@ -9,12 +9,12 @@ use strongroom_base::rng::Rng;
 use strongroom_base::text::base64;
 use strongroom_sdk::framework::{Call, Seconds};
 use strongroom_sdk::name_template::{Document, Piece, Template, TemplateContext};
+use strongroom_sdk::password::Password;
 use strongroom_sdk::request::{Error, Keys};
 
 use super::ldif::{self, Record};
 use super::names::{self, Name, Prefix};
 use super::{State, events, seconds};
-use crate::client::Password;
 
 #[derive(Clone, Default, Deserialize, Eq, JsonSchema, PartialEq, Serialize)]
 pub(super) struct Role {

@@ -16,6 +16,7 @@ use strongroom_base::secret::Secret;
 use strongroom_sdk::expiry::Outcome;
 use strongroom_sdk::framework::{Call, PendingIntent, PeriodicTask, TaskContext};
 use strongroom_sdk::intent::StoredIntent;
+use strongroom_sdk::password::Password;
 use strongroom_sdk::request::Error;
 
 use super::account::{self, Account};
@@ -24,7 +25,6 @@ use super::directory::{Directory, Failure};
 use super::enrollment::{IMPORT, Importing};
 use super::state::Unsent;
 use super::{State, events};
-use crate::client::Password;
 
 /// Starts each account's rotation when it is due.
 pub(super) const TASK: PeriodicTask =

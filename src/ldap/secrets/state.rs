@@ -6,10 +6,10 @@ use std::sync::Arc;
 
 use parking_lot::Mutex;
 use strongroom_sdk::keyed_lock::KeyedLock;
+use strongroom_sdk::password::Password;
 use tokio::sync::OwnedMutexGuard;
 
 use super::undo::Progress;
-use crate::client::Password;
 
 #[derive(Default)]
 pub(super) struct State {

@@ -3,10 +3,10 @@ use std::sync::Arc;
 
 use parking_lot::Mutex;
 use strongroom_base::log::BoxFuture;
-use strongroom_engines::database::Password;
 use strongroom_engines::database::plugin::{
     Database, Details, Failure, FailureKind, Login, NewUser, OldUser, Plugins, Removed,
 };
+use strongroom_sdk::password::Password;
 
 /// A database outside of the server: users, with their passwords.
 #[derive(Default)]

@@ -8,12 +8,12 @@ use serde::{Deserialize, Serialize};
 use strongroom_base::clock::Timestamp;
 use strongroom_base::secret::Secret;
 use strongroom_sdk::framework::{NoParams, Seconds};
+use strongroom_sdk::password::Password;
 use strongroom_sdk::request::Error;
 use strongroom_sdk::root_rotation::{RootRotation, RotationFields};
 
 use super::Call;
 use super::connection::Connection;
-use crate::azure::password::Password;
 use crate::azure::root_password;
 use crate::federation::{Federation, FederationFields};
 

@@ -9,6 +9,7 @@ use strongroom_base::crypto::sha256;
 use strongroom_base::secret::Secret;
 use strongroom_providers::azure::{Api, Cloud, Credential, Settings, check_tenant_id};
 use strongroom_providers::{Environment, Error as ProviderError, Exchange};
+use strongroom_sdk::password::Password;
 use strongroom_sdk::request::Error;
 
 use super::Call;
@@ -16,7 +17,6 @@ use super::claims::Claims;
 use super::config::Config;
 use super::keys::TenantKeys;
 use super::resources::{ApiVersions, Resources};
-use crate::azure::password::Password;
 use crate::azure::root_password::{Account, Root};
 use crate::server_identity;
 

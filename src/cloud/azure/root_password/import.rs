@@ -2,10 +2,10 @@
 
 use strongroom_base::clock::Timestamp;
 use strongroom_sdk::import::{Fields, Import};
+use strongroom_sdk::password::Password;
 use strongroom_sdk::request::Error;
 
 use super::{ACTIVATE, Activation, Addition, REPLICATION_TIME, fingerprint};
-use crate::azure::password::Password;
 use crate::import::{queue, required};
 
 /// The fields that the configurations of both of Vault's Azure plugins have for their password.

@@ -9,13 +9,13 @@ use strongroom_base::secret::Secret;
 use strongroom_providers::azure::{Cloud, Credential, Settings};
 use strongroom_providers::{Environment, Error as ProviderError, Exchange};
 use strongroom_sdk::framework::Call;
+use strongroom_sdk::password::Password;
 use strongroom_sdk::request::Error;
 use tokio::sync::{Mutex as AsyncMutex, OwnedMutexGuard};
 
 use super::authorization::Authorization;
 use super::config::Config;
 use crate::azure::graph::Graph;
-use crate::azure::password::Password;
 use crate::azure::retry::Deadline;
 use crate::azure::root_password::{Account, Root};
 use crate::failure::failure;

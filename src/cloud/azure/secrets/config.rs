@@ -6,12 +6,12 @@ use strongroom_base::clock::Timestamp;
 use strongroom_base::secret::Secret;
 use strongroom_providers::azure::{Cloud, check_tenant_id};
 use strongroom_sdk::framework::{Call, NoParams, Seconds};
+use strongroom_sdk::password::Password;
 use strongroom_sdk::request::Error;
 use strongroom_sdk::root_rotation::{RootRotation, RotationFields};
 use strongroom_sdk::txn::Scope;
 
 use super::client::State;
-use crate::azure::password::Password;
 use crate::azure::root_password;
 use crate::federation::{Federation, FederationFields};
 

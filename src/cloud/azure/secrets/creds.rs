@@ -7,6 +7,7 @@ use serde::{Deserialize, Serialize};
 use serde_json::json;
 use strongroom_base::clock::Timestamp;
 use strongroom_sdk::framework::{Call, Intent, Leased, PendingIntent, Renewal};
+use strongroom_sdk::password::Password;
 use strongroom_sdk::request::{Error, Lease, Reply};
 
 use super::cleanup::{Cleanup, Item};
@@ -15,7 +16,6 @@ use super::config::SECONDS_MAX;
 use super::principal::Principal;
 use super::role::Role;
 use crate::azure::graph::Owner;
-use crate::azure::password::Password;
 use crate::failure::failure;
 
 #[derive(Deserialize, JsonSchema)]

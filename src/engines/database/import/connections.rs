@@ -3,13 +3,14 @@
 use serde_json::Value;
 use strongroom_sdk::import::{Fields, Import, WalEntry};
 use strongroom_sdk::intent::StoredIntent;
+use strongroom_sdk::password::Password;
 use strongroom_sdk::request::{Error, Params};
 
 use super::into_text;
 use crate::database::config::{Write, check_template, open_checked};
 use crate::database::connection::{Connection, key};
 use crate::database::plugin::KINDS;
-use crate::database::{Password, ROTATE_ROOT, State, names, root};
+use crate::database::{ROTATE_ROOT, State, names, root};
 
 pub(super) fn convert(
     import: &mut Import<'_>,

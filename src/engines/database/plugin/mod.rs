@@ -17,9 +17,9 @@ use schemars::{Schema, SchemaGenerator};
 use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value};
 use strongroom_base::log::BoxFuture;
+use strongroom_sdk::password::Password;
 use strongroom_sdk::request::Error;
 
-use super::Password;
 use super::statements::expand;
 
 /// A database with users, reached as its administrator. Its methods have no time limit of their

@@ -5,10 +5,10 @@ use std::time::Duration;
 use strongroom_base::clock::Timestamp;
 use strongroom_sdk::framework::Call;
 use strongroom_sdk::import::{Fields, Import, SourceLease, UnfinishedRotations};
+use strongroom_sdk::password::Password;
 use strongroom_sdk::request::Error;
 
 use super::stored_name;
-use crate::client::Password;
 use crate::client::root::RootConfig as _;
 use crate::secrets::account::{Account, Loan, already_managed};
 use crate::secrets::check_out::Lent;

@@ -21,8 +21,8 @@ use self::write_concern::Own;
 use super::pool::{Pool, PooledConnection};
 use super::stream::connect;
 use super::{Database, Details, Failure, FailureKind, Kind, Login, NewUser, OldUser, Removed};
-use crate::database::Password;
 use crate::database::statements::redact;
+use strongroom_sdk::password::Password;
 
 pub(super) const KIND: Kind = Kind {
     name: "mongodb-database-plugin",

@@ -22,8 +22,8 @@ use self::session::Session;
 use super::pool::{Pool, PooledConnection};
 use super::removal::{Ran, remove};
 use super::{Database, Details, Failure, FailureKind, Kind, Login, NewUser, OldUser, Removed};
-use crate::database::Password;
 use crate::database::statements::{Dialect, Substitution, expand, fill, redact, split};
+use strongroom_sdk::password::Password;
 
 pub(super) const MYSQL: Kind = kind("mysql-database-plugin", USUAL_TEMPLATE);
 pub(super) const AURORA: Kind = kind("mysql-aurora-database-plugin", SHORT_TEMPLATE);

@@ -24,8 +24,8 @@ use self::url::{Target, parse};
 use super::pool::{Pool, PooledConnection};
 use super::removal::{Accounts, Ran, remove};
 use super::{Database, Details, Failure, FailureKind, Kind, Login, NewUser, OldUser, Removed};
-use crate::database::Password;
 use crate::database::statements::{Dialect, Substitution, expand, fill, redact};
+use strongroom_sdk::password::Password;
 
 pub(super) const KIND: Kind = Kind {
     name: "postgresql-database-plugin",

@@ -6,9 +6,10 @@
 use std::collections::BTreeMap;
 use std::path::Path;
 
+use strongroom_sdk::password::Password;
+
 use super::connect::Session;
 use super::{Postgres, syntax};
-use crate::database::Password;
 use crate::database::plugin::Details;
 
 /// One open connection.

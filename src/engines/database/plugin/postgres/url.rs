@@ -8,6 +8,7 @@ use std::collections::BTreeMap;
 use std::net::IpAddr;
 use std::time::Duration;
 
+use strongroom_sdk::password::Password;
 use tokio_postgres::Config;
 use tokio_postgres::config::{SslMode, SslNegotiation};
 
@@ -15,7 +16,6 @@ use super::super::Details;
 use super::super::tls::Check;
 use super::CONNECT_MAX;
 use super::syntax::{self, SCHEMES};
-use crate::database::Password;
 
 pub(super) struct Target {
     /// Everything but the hosts and the run-time parameters.

@@ -23,8 +23,8 @@ use super::tls::{Check, client_config};
 use super::{
     Database, Details, Failure, FailureKind, Kind, Login, NEED_TLS, NewUser, OldUser, Removed,
 };
-use crate::database::Password;
 use crate::database::statements::redact;
+use strongroom_sdk::password::Password;
 
 pub(super) const KIND: Kind = Kind {
     name: "redis-database-plugin",

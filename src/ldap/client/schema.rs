@@ -1,62 +1,8 @@
-//! Passwords, and how each kind of directory stores them.
+//! How each kind of directory stores passwords.
 
-use std::sync::Arc;
-
-use serde::{Deserialize, Deserializer, Serialize, Serializer};
-use strongroom_base::secret::Secret;
+use serde::{Deserialize, Serialize};
 
 use super::{Change, Operation};
-
-/// A password or key that can be stored. It is not printed, and it is wiped when it is dropped.
-#[derive(Clone, Debug)]
-pub struct Password(Arc<Secret<String>>);
-
-impl Password {
-    /// Wraps the text.
-    pub fn new(text: impl Into<String>) -> Self {
-        Secret::new(text.into()).into()
-    }
-
-    /// Returns the plaintext.
-    pub fn expose(&self) -> &str {
-        self.0.expose()
-    }
-
-    /// Returns whether there is no password.
-    pub fn is_empty(&self) -> bool {
-        self.expose().is_empty()
-    }
-}
-
-impl From<Secret<String>> for Password {
-    fn from(secret: Secret<String>) -> Self {
-        Self(Arc::new(secret))
-    }
-}
-
-impl Default for Password {
-    fn default() -> Self {
-        Self::new("")
-    }
-}
-
-impl PartialEq for Password {
-    fn eq(&self, other: &Self) -> bool {
-        self.0.matches(other.expose().as_bytes())
-    }
-}
-
-impl Serialize for Password {
-    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
-        serializer.serialize_str(self.expose())
-    }
-}
-
-impl<'de> Deserialize<'de> for Password {
-    fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
-        String::deserialize(deserializer).map(Self::new)
-    }
-}
 
 /// The way in which a directory stores passwords.
 #[derive(Clone, Copy, Debug, Default, Deserialize, Eq, PartialEq, Serialize)]
