@@ -23,6 +23,7 @@ mod mock;
 pub mod okta;
 pub mod paging;
 pub mod pingid;
+mod refresh;
 pub mod second_factor;
 
 pub use environment::Environment;

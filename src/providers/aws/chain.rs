@@ -12,6 +12,7 @@ use super::endpoints::COMMERCIAL;
 use super::source::{Search, unavailable};
 use super::sts::Sts;
 use super::{AssumeRole, Credentials, Endpoint, Service, WebIdentity};
+use crate::refresh::Refresh;
 use crate::{Environment, Error, Exchange};
 
 /// What a configuration says about credentials. An empty string counts as unset.
@@ -44,8 +45,7 @@ struct Chain {
     region: Option<String>,
     sts: Sts,
     cached: Mutex<Option<Cached>>,
-    /// Held while credentials are fetched, so that concurrent callers cause one request.
-    fetching: tokio::sync::Mutex<()>,
+    refresh: Refresh,
 }
 
 #[derive(Clone)]
@@ -138,19 +138,18 @@ impl CredentialChain {
     }
 
     pub(super) async fn credentials_at(&self, now: Timestamp) -> Result<Arc<Credentials>, Error> {
-        let _fetching = match (self.cached(now), self.0.fetching.try_lock()) {
-            (_, Ok(guard)) => guard,
-            // Nobody waits for a refresh while the cached credentials still work.
-            (Some(cached), Err(_)) => return Ok(cached.credentials),
-            (None, Err(_)) => self.0.fetching.lock().await,
-        };
+        // Nobody waits for a refresh while the cached credentials still work.
+        if let Some(cached) = self.cached(now).filter(|_| self.0.refresh.is_running()) {
+            return Ok(cached.credentials);
+        }
+        let turn = self.0.refresh.turn().await?;
         let cached = self.cached(now);
         if let Some(cached) = &cached
             && cached.refresh_at.is_none_or(|time| now < time)
         {
             return Ok(Arc::clone(&cached.credentials));
         }
-        match (self.fetch(now).await, cached) {
+        let outcome = match (self.fetch(now).await, cached) {
             (Err(error), Some(Cached { credentials, .. })) => {
                 tracing::warn!(%error, "failed to refresh AWS credentials that expire soon");
                 let refresh_at = Some(now.plus(REFRESH_PAUSE));
@@ -159,7 +158,8 @@ impl CredentialChain {
                 Ok(credentials)
             }
             (outcome, _) => outcome,
-        }
+        };
+        turn.finish(outcome)
     }
 
     fn of(
@@ -168,8 +168,8 @@ impl CredentialChain {
         region: Option<String>,
         sts: Sts,
     ) -> Self {
-        let (cached, fetching) = Default::default();
-        Self(Arc::new(Chain { search, role, region, sts, cached, fetching }))
+        let (cached, refresh) = Default::default();
+        Self(Arc::new(Chain { search, role, region, sts, cached, refresh }))
     }
 
     /// Returns the cached credentials, unless they have expired.

@@ -242,7 +242,7 @@ impl ApiRequest<'_> {
         let token = credential.token(resource).await?;
         match self.send_with(url, &token).await {
             Err(error) if error.status() == Some(401) => {
-                credential.forget(resource, &token).await;
+                credential.forget(resource, &token);
                 self.send_with(url, &credential.token(resource).await?).await
             }
             result => result,

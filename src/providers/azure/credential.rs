@@ -12,6 +12,7 @@ use super::entra::Proof;
 use super::imds::IdentityEndpoint;
 use super::source::Source;
 use super::{AccessToken, Cloud, Settings};
+use crate::refresh::Refresh;
 use crate::{Environment, Error, Exchange};
 
 /// One Azure identity, with a cached token for each resource. Clones share the cache.
@@ -37,13 +38,17 @@ pub struct Credential {
 
 #[derive(Default)]
 struct Cache {
-    tokens: Mutex<BTreeMap<String, Slot>>,
+    tokens: Mutex<BTreeMap<String, Arc<Slot>>>,
     /// The source that gave the first token, where there were two. The identity then never changes.
     settled: OnceLock<Source>,
 }
 
-/// It is locked while its token is fetched, so that concurrent callers share one fetch.
-type Slot = Arc<tokio::sync::Mutex<Option<AccessToken>>>;
+/// The token of one resource.
+#[derive(Default)]
+struct Slot {
+    token: Mutex<Option<AccessToken>>,
+    refresh: Refresh,
+}
 
 impl Credential {
     /// Chooses the source of tokens. It sends nothing.
@@ -87,6 +92,7 @@ impl Credential {
 
     /// Returns a token for a resource such as `https://vault.azure.net`, or for its `/.default`
     /// scope. If a token that is about to expire cannot be replaced, it is used while it lasts.
+    /// A caller waits for another's fetch only if there is no valid token, and shares its outcome.
     ///
     /// # Errors
     /// A refusal is [`Error::Credentials`], so that its status is never taken for that of the
@@ -94,18 +100,20 @@ impl Credential {
     pub async fn token(&self, resource: &str) -> Result<AccessToken, Error> {
         let resource = resource.strip_suffix("/.default").unwrap_or(resource);
         let slot = self.slot(resource);
-        let mut cached = slot.lock().await;
-        let now = self.clock.now();
-        if let Some(token) = cached.as_ref().filter(|token| token.is_fresh(now)) {
-            return Ok(token.clone());
+        let valid = || slot.token.lock().clone().filter(|old| self.clock.now() < old.expires_at());
+        let fresh = || slot.token.lock().clone().filter(|old| old.is_fresh(self.clock.now()));
+        if let Some(token) = fresh().or_else(|| valid().filter(|_| slot.refresh.is_running())) {
+            return Ok(token);
         }
-        match self.fetch(resource, now).await {
-            Ok(token) => Ok(cached.insert(token).clone()),
-            Err(error) => {
-                let valid = cached.clone().filter(|token| self.clock.now() < token.expires_at());
-                valid.ok_or_else(|| as_refusal(error))
-            }
+        let turn = slot.refresh.turn().await?;
+        if let Some(token) = fresh() {
+            return Ok(token);
         }
+        let outcome = match self.fetch(resource, self.clock.now()).await {
+            Ok(token) => Ok(slot.token.lock().insert(token).clone()),
+            Err(error) => valid().ok_or_else(|| as_refusal(error)),
+        };
+        turn.finish(outcome)
     }
 
     pub(super) fn exchange(&self) -> &Exchange {
@@ -113,11 +121,11 @@ impl Credential {
     }
 
     /// Drops a token that a service has refused, unless it has been replaced already.
-    pub(super) async fn forget(&self, resource: &str, refused: &AccessToken) {
-        self.slot(resource).lock().await.take_if(|token| token.is_same(refused));
+    pub(super) fn forget(&self, resource: &str, refused: &AccessToken) {
+        self.slot(resource).token.lock().take_if(|token| token.is_same(refused));
     }
 
-    fn slot(&self, resource: &str) -> Slot {
+    fn slot(&self, resource: &str) -> Arc<Slot> {
         let mut tokens = self.cache.tokens.lock();
         if tokens.len() >= RESOURCES_MAX && !tokens.contains_key(resource) {
             tokens.pop_first();

@@ -140,6 +140,27 @@ async fn each_resource_has_one_token_until_it_is_about_to_expire() {
 }
 
 #[tokio::test]
+async fn callers_that_wait_for_a_fetch_share_its_failure() {
+    let mock = Mock::start(&[DENIED, FIRST]).await;
+    let credential = credential(application(), &mock, &[]).unwrap();
+    let (first, second) = tokio::join!(credential.token("a"), credential.token("a"));
+    assert!(first.is_err() && second.is_err());
+    assert_eq!(mock.count(), 1);
+    assert_eq!(token(&credential, "a").await, "first");
+}
+
+#[tokio::test]
+async fn nobody_waits_for_a_refresh_while_the_old_token_is_valid() {
+    let mock = Mock::start(&[FIRST, SECOND]).await;
+    let clock = Arc::new(Manual::default());
+    let credential = credential(application(), &mock, &[]).unwrap().with_clock(clock.clone());
+    assert_eq!(token(&credential, "a").await, "first");
+    clock.0.store(3300, Ordering::Relaxed);
+    let together = tokio::join!(biased; token(&credential, "a"), token(&credential, "a"));
+    assert_eq!(together, ("second".into(), "first".into()));
+}
+
+#[tokio::test]
 async fn a_newer_federated_token_shares_the_cache() {
     let mock = Mock::start(&[FIRST, SECOND]).await;
     let settings =

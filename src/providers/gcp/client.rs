@@ -114,7 +114,7 @@ impl Client {
         let token = self.token().await?;
         match self.send_with(&call, &token).await {
             Err(error) if error.status() == Some(401) => {
-                self.slot().forget(&token).await;
+                self.slot().forget(&token);
                 self.send_with(&call, &*self.token().await?).await
             }
             result => result,

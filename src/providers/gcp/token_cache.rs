@@ -2,7 +2,6 @@
 
 use std::collections::VecDeque;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
 use parking_lot::Mutex;
@@ -10,6 +9,7 @@ use strongroom_base::clock::{Clock, Timestamp};
 use strongroom_base::secret::Secret;
 
 use crate::Error;
+use crate::refresh::Refresh;
 
 /// An OAuth access token.
 #[derive(Debug)]
@@ -35,15 +35,14 @@ pub(super) type Fingerprint = [u8; 32];
 /// The token of one set of credentials. Only one request for it is in flight at a time.
 #[derive(Default)]
 pub(super) struct Slot {
-    state: tokio::sync::Mutex<State>,
-    failures: AtomicU64,
+    state: Mutex<State>,
+    refresh: Refresh,
 }
 
 #[derive(Default)]
 struct State {
     token: Option<Arc<AccessToken>>,
     refresh_at: Timestamp,
-    failure: Option<Error>,
 }
 
 impl TokenCache {
@@ -66,37 +65,36 @@ impl Slot {
         clock: &dyn Clock,
         fetch: impl Future<Output = Result<AccessToken, Error>>,
     ) -> Result<Arc<AccessToken>, Error> {
-        let failures = self.failures.load(Ordering::Acquire);
-        let mut state = self.state.lock().await;
-        if let Some(token) = state.token.as_ref().filter(|_| clock.now() < state.refresh_at) {
-            return Ok(Arc::clone(token));
-        }
-        // Callers that waited for a request share its failure, instead of timing out in turn.
-        let has_waited = self.failures.load(Ordering::Acquire) != failures;
-        let fetched = match state.failure.clone().filter(|_| has_waited) {
-            Some(failure) => Err(failure),
-            None => fetch.await.inspect_err(|_| {
-                self.failures.fetch_add(1, Ordering::Release);
-            }),
+        let usable = || {
+            let needed_until = clock.now().plus(REMAINING_MIN);
+            self.state.lock().token.clone().filter(|token| token.expires > needed_until)
         };
-        match fetched {
+        let fresh = || {
+            let state = self.state.lock();
+            state.token.clone().filter(|_| clock.now() < state.refresh_at)
+        };
+        if let Some(token) = fresh().or_else(|| usable().filter(|_| self.refresh.is_running())) {
+            return Ok(token);
+        }
+        let turn = self.refresh.turn().await?;
+        if let Some(token) = fresh() {
+            return Ok(token);
+        }
+        let outcome = match fetch.await {
             Ok(token) => {
                 let margin = REFRESH_MARGIN.min(token.expires.since(clock.now()) / 2);
                 let (refresh_at, token) = (token.expires.minus(margin), Arc::new(token));
-                *state = State { token: Some(Arc::clone(&token)), refresh_at, failure: None };
+                *self.state.lock() = State { token: Some(Arc::clone(&token)), refresh_at };
                 Ok(token)
             }
-            Err(error) => {
-                state.failure = Some(error.clone());
-                let needed_until = clock.now().plus(REMAINING_MIN);
-                state.token.clone().filter(|token| token.expires > needed_until).ok_or(error)
-            }
-        }
+            Err(error) => usable().ok_or(error),
+        };
+        turn.finish(outcome)
     }
 
     /// Forgets a token that Google has refused, unless it has been replaced already.
-    pub(super) async fn forget(&self, refused: &Arc<AccessToken>) {
-        self.state.lock().await.token.take_if(|token| Arc::ptr_eq(token, refused));
+    pub(super) fn forget(&self, refused: &Arc<AccessToken>) {
+        self.state.lock().token.take_if(|token| Arc::ptr_eq(token, refused));
     }
 }
 
