@@ -245,6 +245,18 @@ class Limits(DevCase):
         put(self.server, "secret/data/all")
         self.assertEqual(len({stream.event()["id"] for stream in streams}), 1)
 
+    def test_one_token_leaves_room_for_others(self):
+        _, most = resource.getrlimit(resource.RLIMIT_NOFILE)
+        resource.setrlimit(resource.RLIMIT_NOFILE, (most, most))
+        greedy = token_with(self.server, "greedy", SUBSCRIBE)
+        for _ in range(2048):
+            subscribe(self, self.server, token=greedy)
+        refused = Stream(self.server, token=greedy)
+        refused.close()
+        self.assertEqual(refused.status, 429)
+        self.assertIn("this token already has 2048", refused.error)
+        subscribe(self, self.server, token=token_with(self.server, "modest", SUBSCRIBE))
+
     def test_a_subscriber_that_does_not_read_is_told_what_it_missed(self):
         stream = subscribe(self, self.server)
         stream.socket.setsockopt(socket.SOL_SOCKET, socket.SO_RCVBUF, 1 << 16)

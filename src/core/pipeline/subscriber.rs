@@ -16,6 +16,7 @@ use super::route::find_mount;
 use super::state::{RequestSource, RequestState};
 use crate::namespace;
 use crate::policy::Tiers;
+use crate::token;
 
 /// A subscriber's token and policies at one moment.
 pub struct Subscriber {
@@ -62,6 +63,16 @@ impl Pipeline {
 }
 
 impl Subscriber {
+    /// Returns the digest of the token, which is the same in every namespace.
+    pub fn token(&self) -> &str {
+        token::home::bare(&self.caller.token)
+    }
+
+    /// Returns the ID of the token's entity, if it has one.
+    pub fn entity(&self) -> Option<&str> {
+        Some(self.caller.entity_id.as_str()).filter(|id| !id.is_empty())
+    }
+
     /// Returns whether a token, policy or entity that was consulted has changed. It does not notice
     /// that time has passed.
     ///

@@ -62,6 +62,11 @@ pub fn seen_from(from: &str, home: &str, bare: String) -> String {
     if from == home { bare } else { format!("{bare}{SEPARATOR}{home}") }
 }
 
+/// Returns a token's name in its own namespace, given its name in any.
+pub(crate) fn bare(name: &str) -> &str {
+    split(name).map_or(name, |(bare, _)| bare)
+}
+
 /// The home of a token, by its name as the namespace `from` names it.
 pub fn of_name(from: &str, name: &str) -> String {
     split(name).map_or(from, |(_, home)| home).to_owned()

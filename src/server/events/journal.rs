@@ -11,6 +11,7 @@ use strongroom_sdk::request::Error;
 use tokio::sync::{Notify, watch};
 
 use super::message::Prepared;
+use super::slots::{Holder, Slots};
 
 /// The events that this node has applied most recently.
 #[derive(Default)]
@@ -36,7 +37,7 @@ struct Ring {
 /// What exists only while there are subscribers.
 #[derive(Default)]
 struct Readers {
-    count: usize,
+    slots: Slots,
     /// The newest entries that were decrypted, so that subscribers share the work.
     opened: BTreeMap<u64, Arc<[Prepared]>>,
     opened_events: usize,
@@ -67,6 +68,7 @@ pub(super) struct Page<T> {
 /// One subscriber's access to the journal. The last one to be dropped forgets all plaintext.
 pub(super) struct Reader {
     journal: Arc<Journal>,
+    holder: Holder,
     pub(super) changed: watch::Receiver<()>,
 }
 
@@ -104,16 +106,10 @@ impl Journal {
     }
 
     /// Admits a subscriber, unless there are too many.
-    pub(super) fn reader(self: &Arc<Self>) -> Result<Reader, Error> {
-        let mut readers = self.readers.lock();
-        if readers.count >= SUBSCRIBERS_MAX {
-            return Err(Error::TooMany(format!(
-                "this node already has {SUBSCRIBERS_MAX} event subscribers: use another node"
-            )));
-        }
-        readers.count += 1;
+    pub(super) fn reader(self: &Arc<Self>, holder: Holder) -> Result<Reader, Error> {
+        self.readers.lock().slots.take(&holder)?;
         metrics::gauge!("events_subscriptions").increment(1.0);
-        Ok(Reader { journal: Arc::clone(self), changed: self.changed.subscribe() })
+        Ok(Reader { journal: Arc::clone(self), holder, changed: self.changed.subscribe() })
     }
 
     /// Returns `None` if events from `from` on have been dropped.
@@ -162,8 +158,8 @@ impl Reader {
 impl Drop for Reader {
     fn drop(&mut self) {
         let mut readers = self.journal.readers.lock();
-        readers.count -= 1;
-        if readers.count == 0 {
+        readers.slots.release(&self.holder);
+        if readers.slots.is_empty() {
             *readers = Readers::default();
         }
         metrics::gauge!("events_subscriptions").decrement(1.0);
@@ -211,7 +207,6 @@ fn size(events: &Ciphertext) -> usize {
 /// About 10,000 events of KV writes.
 const BYTES_MAX: usize = 4 << 20;
 
-const SUBSCRIBERS_MAX: usize = 4096;
 const OPENED_EVENTS_MAX: usize = 2048;
 const PAGE_ENTRIES: usize = 64;
 

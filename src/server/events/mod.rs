@@ -6,6 +6,7 @@
 mod journal;
 mod message;
 mod session;
+mod slots;
 
 pub use journal::Journal;
 pub(crate) use journal::wake_subscribers;

@@ -18,6 +18,7 @@ use tokio_tungstenite::tungstenite::protocol::frame::coding::CloseCode;
 
 use super::journal::{Position, Reader};
 use super::message::{Format, Prepared, Source};
+use super::slots::Holder;
 use crate::http::WebSocket;
 use crate::node::context::NodeContext;
 
@@ -83,7 +84,9 @@ impl Session {
         let Asked { event_type, json, namespaces, filter, cursor } = asked;
         let selection = Selection::new(&subscriber.namespace, event_type, namespaces, filter)?;
         let consensus = &host.context.consensus;
-        let reader = consensus.journal().ok_or(Error::UnsupportedPath)?.reader()?;
+        let entity = subscriber.entity().map(str::to_owned);
+        let holder = Holder { token: subscriber.token().to_owned(), entity };
+        let reader = consensus.journal().ok_or(Error::UnsupportedPath)?.reader(holder)?;
         let cluster = host.context.cluster()?.ok_or(Error::Uninitialized)?;
         let source = Source { name: cluster.name, tag: cluster.id.chars().take(8).collect() };
         let position = if cursor.is_empty() {

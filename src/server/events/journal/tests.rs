@@ -5,7 +5,7 @@ use prost::Message as _;
 use strongroom_base::proto::log::Batch;
 use strongroom_base::record::{Ciphertext, SealedBatch};
 
-use super::{BYTES_MAX, Journal, PAGE_BYTES, PAGE_ENTRIES, Position, SUBSCRIBERS_MAX};
+use super::{BYTES_MAX, Holder, Journal, PAGE_BYTES, PAGE_ENTRIES, Position};
 
 fn sealed(bytes: usize) -> Ciphertext {
     let batch = Batch { events: vec![0; bytes].into(), ..Batch::default() }.encode_to_vec();
@@ -57,10 +57,11 @@ fn page_ends_with_the_entry_that_fills_it() {
 }
 
 #[test]
-fn subscribers_are_bounded() {
+fn dropped_reader_frees_its_slot() {
     let journal = Arc::new(Journal::default());
-    let mut readers: Vec<_> = (0..SUBSCRIBERS_MAX).map(|_| journal.reader().unwrap()).collect();
-    assert!(journal.reader().is_err());
+    let reader = || journal.reader(Holder { token: "token".to_owned(), entity: None }).ok();
+    let mut readers: Vec<_> = std::iter::from_fn(reader).take(10_000).collect();
+    assert!(reader().is_none());
     readers.truncate(1);
-    assert!(journal.reader().is_ok());
+    assert!(reader().is_some());
 }
