@@ -4,6 +4,7 @@
 //! receiver that hangs therefore delays only its own events.
 
 mod backoff;
+mod schedule;
 mod sender;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -11,6 +12,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use metrics::{counter, gauge};
+use schedule::Schedule;
 use sender::Sender;
 use strongroom_base::record::Revision;
 use strongroom_core::pipeline::{Pipeline, guarded};
@@ -51,11 +53,9 @@ struct Dispatcher {
     /// By the webhook's ID. The value is `None` while the sender is in a task.
     senders: BTreeMap<String, Option<Sender>>,
     sending: JoinSet<Sender>,
-    /// When each namespace's last scan began, and the revision of its webhooks then.
-    scanned: BTreeMap<String, (Instant, Revision)>,
-    /// The namespaces that are being scanned.
-    in_scan: BTreeSet<String>,
-    scans: JoinSet<String>,
+    schedule: Schedule,
+    /// Each task returns the place of its namespace, and the outcome.
+    scans: JoinSet<(String, Result<(), Error>)>,
 }
 
 /// The webhooks of all namespaces.
@@ -83,8 +83,8 @@ impl Dispatcher {
             while let Some(Ok(sender)) = self.sending.try_join_next() {
                 self.senders.insert(sender.id().to_owned(), Some(sender));
             }
-            while let Some(Ok(place)) = self.scans.try_join_next() {
-                self.in_scan.remove(&place);
+            while let Some(Ok((place, outcome))) = self.scans.try_join_next() {
+                self.schedule.finish(&place, &outcome, Instant::now());
             }
             match pipeline.internal(|txn| Survey::take(txn, pipeline)).await {
                 Ok(survey) => {
@@ -131,28 +131,16 @@ impl Dispatcher {
     }
 
     fn start_scans(&mut self, pipeline: &Arc<Pipeline>, survey: &Survey) {
-        self.scanned.retain(|place, _| survey.namespaces.contains_key(place));
-        let mut due = Vec::new();
-        for (place, revision) in &survey.namespaces {
-            let last = self.scanned.get(place).filter(|(_, then)| then == revision);
-            let last = last.map(|(begun, _)| *begun);
-            if last.is_none_or(|begun| begun.elapsed() >= survey.scan_interval) {
-                due.push((last, place, *revision));
-            }
-        }
-        due.sort_by_key(|(last, ..)| *last);
-        for (_, place, revision) in due {
-            if self.in_scan.len() < SCANS_MAX && self.in_scan.insert(place.clone()) {
-                self.scanned.insert(place.clone(), (Instant::now(), revision));
-                let (pipeline, place) = (pipeline.clone(), place.clone());
-                self.scans.spawn(async move {
-                    if let Err(error) = guarded(scan(&pipeline, &place)).await {
-                        let error = error.case();
-                        tracing::debug!(error, "cannot scan for expiry notices; will retry");
-                    }
-                    place
-                });
-            }
+        for place in self.schedule.start(&survey.namespaces, survey.scan_interval, Instant::now()) {
+            let pipeline = pipeline.clone();
+            self.scans.spawn(async move {
+                let outcome = guarded(scan(&pipeline, &place)).await;
+                if let Err(error) = &outcome {
+                    let error = error.case();
+                    tracing::debug!(error, "cannot scan for expiry notices; will retry");
+                }
+                (place, outcome)
+            });
         }
     }
 }
@@ -218,8 +206,5 @@ const PAUSE: Duration = Duration::from_millis(500);
 
 /// The webhooks that send at the same time.
 const SENDERS_MAX: usize = 128;
-
-/// The namespaces that are scanned at the same time.
-const SCANS_MAX: usize = 4;
 
 const STEP_PAUSE: Duration = Duration::from_millis(20);
