@@ -237,6 +237,22 @@ class Webhooks(DevCase):
         paths = receiver.paths()
         self.assertEqual(len(set(paths)), len(paths))
 
+    def test_slow_dead_receivers_share_a_bound_and_leave_room_for_others(self):
+        team, other, dead, good = self.namespace(), self.namespace(), Receiver(self, 503), Receiver(self)
+        for number in range(80):
+            self.put(f"{team}kv/data/few/s{number}", VALUE)
+        hooks = [self.hook(team, f"dead{number}", dead, expiry_lead_time=0) for number in range(16)]
+        self.hook(other, "good", good, expiry_lead_time=0)
+        # Each copy is 1,280 events. The queues' own bounds would be reached at the 125th.
+        for number in range(120):
+            self.put(f"{team}sys/kv/copy", {"from": "kv/few/", "to": f"kv/copy{number}/"})
+            if number > 78 and status_of(self.server, hooks[0])["dropped"]:
+                break
+        pending = [status_of(self.server, hook)["pending"] for hook in hooks]
+        self.assertTrue(100_000 <= sum(pending) < 120 * 1280, pending)
+        self.put(f"{other}kv/data/own", VALUE)
+        wait_for("the other namespace's event", lambda: good.paths() == ["kv/data/own"])
+
 
 class Clusters(Case):
     def start(self, count, receiver):

@@ -208,7 +208,7 @@ impl Transactions {
         }
         self.next_stage(state).await;
         events::complete(&mut txn, &self.event_ids)?;
-        let dropped = Outbox::queue(&mut txn)?;
+        let dropped = self.outbox.queue(&mut txn)?;
         let batch = match txn.into_batch() {
             Ok(Some(batch)) => batch,
             Ok(None) if state.retry.confirmation == Confirmation::Outstanding => {

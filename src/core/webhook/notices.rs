@@ -17,7 +17,7 @@ use strongroom_sdk::mount::{MountEntry, Table};
 use strongroom_sdk::request::Error;
 use strongroom_sdk::txn::{Scope, Txn};
 
-use super::{QUEUE_EVENTS_MAX, Queue, Subscription, WebhookStore, key};
+use super::{Outbox, Queue, Subscription, WebhookStore, key};
 use crate::mounts::MountTable;
 use crate::namespace::Own;
 
@@ -73,7 +73,7 @@ impl Scan {
     ///
     /// # Errors
     /// Fails if the store cannot be read.
-    pub fn step(&self, txn: &mut Txn, rng: &dyn Rng) -> Result<Self, Error> {
+    pub fn step(&self, txn: &mut Txn, outbox: &Outbox, rng: &dyn Rng) -> Result<Self, Error> {
         // This read keeps the step from writing for a webhook that is deleted meanwhile.
         let subscriptions = WebhookStore(&mut txn.core()).subscriptions()?;
         let mut left = self.0.clone();
@@ -83,7 +83,9 @@ impl Scan {
             && let Some(part) = left.pop()
         {
             let read = match part {
-                Part::Records(records) => records.visit(txn, &subscriptions, rng, &mut left),
+                Part::Records(records) => {
+                    records.visit(txn, &subscriptions, outbox, rng, &mut left)
+                }
                 Part::Tidy { id, after } => tidy(&mut txn.core(), id, after.as_deref(), &mut left),
             };
             let read = or_skip(read)?;
@@ -99,12 +101,13 @@ impl Records {
         &self,
         txn: &mut Txn,
         subscriptions: &[Subscription],
+        outbox: &Outbox,
         rng: &dyn Rng,
         left: &mut Vec<Part>,
     ) -> Result<usize, Error> {
         let (read, found) = self.read(txn, subscriptions, left)?;
         for expiring in &found {
-            self.notify(&mut txn.core(), subscriptions, expiring, rng)?;
+            self.notify(&mut txn.core(), subscriptions, expiring, outbox, rng)?;
         }
         Ok(read + found.len() * subscriptions.len())
     }
@@ -153,6 +156,7 @@ impl Records {
         core: &mut Scope<'_>,
         subscriptions: &[Subscription],
         expiring: &Expiring,
+        outbox: &Outbox,
         rng: &dyn Rng,
     ) -> Result<(), Error> {
         let Expiring { path, expires, details } = expiring;
@@ -170,7 +174,7 @@ impl Records {
             // A notice that finds no room is not lost, because the next pass finds it again.
             if is_due
                 && !core.exists(&noticed)?
-                && Queue::new(core, &subscription.id).pending()? < QUEUE_EVENTS_MAX / 2
+                && Queue::new(core, &subscription.id).pending()? < outbox.queue_events_max() / 2
             {
                 Queue::new(core, &subscription.id).push(&event)?;
                 core.put(&noticed, expires)?;

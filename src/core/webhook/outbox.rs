@@ -6,6 +6,7 @@
 //! last event has been delivered.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::sync::atomic::{AtomicU64, Ordering};
 
 use parking_lot::Mutex;
 use strongroom_base::clock::Timestamp;
@@ -16,11 +17,18 @@ use strongroom_sdk::txn::{Scope, Txn};
 
 use super::{SUBSCRIPTIONS, Subscription, WebhookStore, key};
 
-/// Counts the events that found no room, by their webhook's ID, until its sender stores the count.
-/// A counter in storage would make all writers conflict.
-#[derive(Default)]
+/// What the writers and the senders share in memory, because a counter in storage would make all
+/// writers conflict.
 pub struct Outbox {
+    /// The events that found no room, by their webhook's ID, until its sender stores the count.
     dropped: Mutex<Dropped>,
+    queue_events_max: AtomicU64,
+}
+
+impl Default for Outbox {
+    fn default() -> Self {
+        Self { dropped: Mutex::default(), queue_events_max: AtomicU64::new(QUEUE_EVENTS_MAX) }
+    }
 }
 
 type Dropped = BTreeMap<String, u64>;
@@ -28,7 +36,7 @@ type Dropped = BTreeMap<String, u64>;
 impl Outbox {
     /// Adds each of the transaction's events to the queues of its namespace's webhooks that want
     /// it. Returns what found no room, to be passed to [`Self::count`] after the commit.
-    pub(crate) fn queue(txn: &mut Txn) -> Result<Dropped, Error> {
+    pub(crate) fn queue(&self, txn: &mut Txn) -> Result<Dropped, Error> {
         let mut dropped = Dropped::new();
         let mut homes: Vec<String> = txn.events().map(|event| event.home.clone()).collect();
         homes.sort_unstable();
@@ -43,7 +51,11 @@ impl Outbox {
             txn.core().core_of(&home, |core| {
                 for subscription in WebhookStore(core).subscriptions()?.iter() {
                     let wanted = events.iter().filter(|event| subscription.wants(event));
-                    let count = Queue::new(core, &subscription.id).add(wanted, &mut bytes_left)?;
+                    let count = Queue::new(core, &subscription.id).add(
+                        wanted,
+                        self.queue_events_max(),
+                        &mut bytes_left,
+                    )?;
                     if count > 0 {
                         dropped.insert(subscription.id.clone(), count);
                     }
@@ -52,6 +64,28 @@ impl Outbox {
             })?;
         }
         Ok(dropped)
+    }
+
+    /// Returns how many events may wait for one webhook now.
+    pub fn queue_events_max(&self) -> u64 {
+        self.queue_events_max.load(Ordering::Relaxed)
+    }
+
+    /// Sets the bound of each queue by how many events wait for all the cluster's webhooks.
+    ///
+    /// While the cluster is crowded, each queue has an equal share, so the webhooks whose receivers
+    /// keep up still get their events. The total can exceed its bound by what is written between
+    /// two calls.
+    pub fn note_backlog(&self, pending: u64, webhooks: usize) {
+        let events_max = match pending {
+            ..CROWDED_EVENTS => QUEUE_EVENTS_MAX,
+            CROWDED_EVENTS..CLUSTER_EVENTS_MAX => {
+                let shared = CLUSTER_EVENTS_MAX - CROWDED_EVENTS;
+                (shared / (webhooks as u64).max(1)).min(QUEUE_EVENTS_MAX)
+            }
+            CLUSTER_EVENTS_MAX.. => 0,
+        };
+        self.queue_events_max.store(events_max, Ordering::Relaxed);
     }
 
     /// Adds to the counts of dropped events.
@@ -134,9 +168,10 @@ impl<'s, 't> Queue<'s, 't> {
     fn add<'e>(
         &mut self,
         events: impl Iterator<Item = &'e Event>,
+        events_max: u64,
         bytes_left: &mut usize,
     ) -> Result<u64, Error> {
-        let (mut room, mut dropped) = (QUEUE_EVENTS_MAX.saturating_sub(self.pending()?), 0);
+        let (mut room, mut dropped) = (events_max.saturating_sub(self.pending()?), 0);
         for (position, event) in events.enumerate() {
             let value = serde_json::to_vec(event).map_err(Error::internal)?;
             let bytes = value.len() + OVERHEAD_BYTES;
@@ -164,6 +199,12 @@ impl<'s, 't> Queue<'s, 't> {
 /// The events that wait for one webhook. Further events are dropped.
 pub const QUEUE_EVENTS_MAX: u64 = 10_000;
 
+/// The events that wait for all webhooks of the cluster, which usually take about 140 MB.
+const CLUSTER_EVENTS_MAX: u64 = 200_000;
+
+/// From this total on, the rest of [`CLUSTER_EVENTS_MAX`] is divided equally.
+const CROWDED_EVENTS: u64 = 100_000;
+
 /// An event usually has about 500 bytes.
 const EVENT_BYTES_MAX: usize = 16 << 10;
 
@@ -175,3 +216,6 @@ const OVERHEAD_BYTES: usize = 200;
 
 /// The name of the record that keeps a queue's directory from becoming empty.
 const ANCHOR: &str = "anchor";
+
+#[cfg(test)]
+mod tests;

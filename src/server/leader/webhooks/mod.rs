@@ -89,6 +89,7 @@ impl Dispatcher {
             match pipeline.internal(|txn| Survey::take(txn, pipeline)).await {
                 Ok(survey) => {
                     survey.report();
+                    pipeline.outbox.note_backlog(survey.pending(), survey.webhooks.len());
                     self.start_senders(context, pipeline, &survey);
                     self.start_scans(pipeline, &survey);
                 }
@@ -177,10 +178,13 @@ impl Survey {
         Ok(())
     }
 
+    fn pending(&self) -> u64 {
+        self.webhooks.iter().map(|found| found.pending).sum()
+    }
+
     fn report(&self) {
-        let pending: u64 = self.webhooks.iter().map(|found| found.pending).sum();
         let failing = self.webhooks.iter().filter(|found| found.is_failing).count();
-        gauge!("webhook_events_pending").set(number(pending));
+        gauge!("webhook_events_pending").set(number(self.pending()));
         gauge!("webhooks_failing").set(number(failing));
     }
 }
@@ -190,7 +194,8 @@ async fn scan(pipeline: &Pipeline, place: &str) -> Result<(), Error> {
     let plan = |txn: &mut Txn| Scan::plan(&mut txn.core(), pipeline.registry);
     let mut left = within(pipeline, place, plan).await?;
     while !left.is_finished() {
-        let rest = within(pipeline, place, |txn| left.step(txn, pipeline.rng.as_ref())).await?;
+        let step = |txn: &mut Txn| left.step(txn, &pipeline.outbox, pipeline.rng.as_ref());
+        let rest = within(pipeline, place, step).await?;
         left = rest;
         tokio::time::sleep(STEP_PAUSE).await;
     }
