@@ -13,7 +13,7 @@ use strongroom_sdk::framework::Call;
 use strongroom_sdk::import::{Fields, Product};
 use strongroom_sdk::request::{Error, Reply};
 
-use super::key::{Key, VERSIONS_MAX, knows_vault_keys};
+use super::key::{Key, knows_vault_keys};
 use super::key_type::KeyType;
 use super::material::StoredVersion;
 use super::whole_key::WholeKey;
@@ -55,6 +55,7 @@ pub(super) async fn backup(call: &mut Call<'_>, input: Backup) -> Result<Reply, 
     }
     let versions = key.numbers().map(|number| key.stored(call, number));
     let whole = WholeKey { versions: versions.collect::<Result<_, _>>()?, key: Key::clone(&key) };
+    let stored_bytes = restorable_bytes(&whole)?;
     let (json, warnings) = if asked.is_none() && !knows_vault_keys(call)? {
         let WholeKey { key, versions } = whole;
         let first = FirstFormat { format: FIRST_FORMAT, key, versions };
@@ -68,8 +69,52 @@ pub(super) async fn backup(call: &mut Call<'_>, input: Backup) -> Result<Reply, 
         (serde_json::to_vec(&backup), warnings)
     };
     let json = Secret::new(json.map_err(Error::internal)?);
-    let reply = Reply::of(&json!({ "backup": BASE64.encode(json.expose()) }))?;
-    Ok(warnings.into_iter().flatten().fold(reply, Reply::warn))
+    let text = BASE64.encode(json.expose());
+    let limits = limits_to_raise(stored_bytes, text.len());
+    let reply = Reply::of(&json!({ "backup": text }))?;
+    let reply = warnings.into_iter().flatten().fold(reply, Reply::warn);
+    Ok(limits.into_iter().fold(reply, Reply::warn))
+}
+
+/// Returns an upper estimate of what restoring the key writes. Both `backup` and `restore` ask
+/// here, so that they agree on which keys are too large.
+///
+/// # Errors
+/// Returns [`Error::BadRequest`] if no server could write that much in one transaction.
+fn restorable_bytes(whole: &WholeKey) -> Result<usize, Error> {
+    let record = |version: &StoredVersion| {
+        let chain: usize = version.certificate_chain.iter().map(String::len).sum();
+        // JSON escapes the line ends of PEM.
+        version.secret.len() + version.hmac.len() + chain + chain / 32 + RECORD_OVERHEAD_BYTES
+    };
+    let records: usize = whole.versions.iter().map(record).sum();
+    let bytes = records + whole.versions.len() * whole.key.name.len();
+    if bytes > TRANSACTION_BYTES_MOST {
+        return Err(Error::BadRequest(format!(
+            "the key's {} versions take about {} MiB, but at most {} MiB can be restored: trim the \
+             key before the backup",
+            whole.versions.len(),
+            bytes.div_ceil(MIB),
+            TRANSACTION_BYTES_MOST / MIB
+        )));
+    }
+    Ok(bytes)
+}
+
+/// Returns a warning for each setting whose default is too small to restore the backup.
+fn limits_to_raise(stored_bytes: usize, text_bytes: usize) -> Vec<String> {
+    let needs = [
+        ("max_transaction_size", stored_bytes, TRANSACTION_BYTES_DEFAULT),
+        ("max_request_size", text_bytes + REQUEST_OVERHEAD_BYTES, REQUEST_BYTES_DEFAULT),
+    ];
+    let warning = |(setting, bytes, _): (&str, usize, usize)| {
+        format!(
+            "To restore this backup, set {setting} to {} MiB or more, or trim the key and back it \
+             up again.",
+            bytes.div_ceil(MIB)
+        )
+    };
+    needs.into_iter().filter(|(_, bytes, default)| bytes > default).map(warning).collect()
 }
 
 #[derive(Deserialize, JsonSchema)]
@@ -94,11 +139,7 @@ async fn restore_key(call: &mut Call<'_>, input: Restore) -> Result<Reply, Error
     let text = input.backup.ok_or_else(unreadable)?;
     let json = decode(text.expose().trim()).map(Secret::new).map_err(|_| unreadable())?;
     let (whole, warnings) = parse(json.expose(), call.rng, call.now)?;
-    if whole.versions.len() > VERSIONS_MAX as usize {
-        return Err(Error::BadRequest(format!(
-            "a key can have at most {VERSIONS_MAX} versions: trim it before the backup"
-        )));
-    }
+    restorable_bytes(&whole)?;
     let name = input.name.filter(|name| !name.is_empty());
     let name = name.unwrap_or_else(|| whole.key.name.clone());
     let whole = whole.checked(&name, call.now)?;
@@ -145,6 +186,22 @@ fn unreadable() -> Error {
 }
 
 const FIRST_FORMAT: u32 = 1;
+
+const MIB: usize = 1 << 20;
+
+/// The default and the greatest value of `max_transaction_size`. An engine cannot know the settings
+/// of the server that will restore a backup.
+const TRANSACTION_BYTES_DEFAULT: usize = 8 * MIB;
+const TRANSACTION_BYTES_MOST: usize = 32 * MIB;
+
+/// The default of a listener's `max_request_size`.
+const REQUEST_BYTES_DEFAULT: usize = 32 * MIB;
+
+/// The other fields of a request to `restore`.
+const REQUEST_OVERHEAD_BYTES: usize = 4096;
+
+/// A version's other fields, and its record's key, name and encryption.
+const RECORD_OVERHEAD_BYTES: usize = 256;
 
 const WARNINGS_MAX: usize = 16;
 

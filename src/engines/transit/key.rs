@@ -343,7 +343,7 @@ pub(super) const KEYS: &str = "key";
 /// As in Vault: clients look for it.
 pub(super) const NO_KEY: &str = "encryption key not found";
 
-/// What deleting a key may take in one transaction.
+/// A key with this many versions gets no further one. A migration or a restore can bring more.
 pub(super) const VERSIONS_MAX: u32 = 4096;
 
 const NAME_BYTES_MAX: usize = 512;

@@ -52,6 +52,24 @@ fn a_key_that_has_no_room_for_a_version_stays_in_use() {
 }
 
 #[test]
+fn a_key_with_more_versions_than_rotation_allows_is_restored_trimmed_and_deleted() {
+    let server = server();
+    with_versions(&server, 5000);
+    let sealed = write(&server, "encrypt/full", &json!({ "plaintext": "YQ==" })).unwrap();
+    write(&server, "restore/copy", &read(&server, "backup/full")).unwrap();
+    let opened = write(&server, "decrypt/copy", &json!({ "ciphertext": sealed["ciphertext"] }));
+    assert_eq!(opened.unwrap()["plaintext"], "YQ==");
+
+    let config = json!({ "min_decryption_version": 5000, "min_encryption_version": 5000 });
+    write(&server, "keys/copy/config", &config).unwrap();
+    write(&server, "keys/copy/trim", &json!({ "min_available_version": 5000 })).unwrap();
+    write(&server, "keys/copy/rotate", &json!({})).unwrap();
+    write(&server, "keys/full/config", &json!({ "deletion_allowed": true })).unwrap();
+    server.delete("transit/keys/full").unwrap();
+    write(&server, "restore/full", &read(&server, "backup/copy")).unwrap();
+}
+
+#[test]
 #[expect(clippy::type_complexity, reason = "a table")]
 fn a_backup_that_says_what_no_key_can_be_is_refused() {
     let server = server();
@@ -65,11 +83,6 @@ fn a_backup_that_says_what_no_key_can_be_is_refused() {
             b["key"]["latest"] = u32::MAX.into();
             b["key"]["min_available"] = u32::MAX.into();
             b["key"]["min_decryption"] = u32::MAX.into();
-        }),
-        ("too many versions", &|b| {
-            let version = b["versions"][0].clone();
-            b["versions"] = (0..4097).map(|_| version.clone()).collect();
-            b["key"]["latest"] = 4097.into();
         }),
         ("decrypts with what is gone", &|b| {
             b["key"]["latest"] = 5.into();
