@@ -82,7 +82,8 @@ pub(super) struct GlobalFlags {
     /// Output format: table, json, yaml, or raw (`read` only). [VAULT_FORMAT]
     #[arg(long, global = true, value_name = "FORMAT")]
     format: Option<String>,
-    /// Print only this field. No newline is added unless the output is a terminal.
+    /// Print only this field. No newline is added unless the output is a terminal. A command that
+    /// prints no fields refuses it.
     #[arg(long, global = true, value_name = "NAME")]
     pub(super) field: Option<String>,
 }

@@ -13,6 +13,7 @@ mod data;
 mod diagnose;
 mod env;
 mod failure;
+mod field;
 mod format;
 mod global;
 mod go_text;
@@ -251,8 +252,11 @@ fn parse(
         _ => UNKNOWN_COMMAND,
     };
     let matches = detail.apply(command).bin_name(program).try_get_matches_from(arguments);
-    match matches.and_then(|matches| CommandLine::from_arg_matches(&matches)) {
-        Ok(parsed) => unsupported::check_global(&name, &parsed.global, env).map(|()| Some(parsed)),
+    match matches.and_then(|matches| Ok((CommandLine::from_arg_matches(&matches)?, matches))) {
+        Ok((parsed, matches)) => {
+            field::check(&matches, &parsed.global, env)?;
+            unsupported::check_global(&name, &parsed.global, env).map(|()| Some(parsed))
+        }
         Err(error) if error.kind() == ErrorKind::DisplayHelp => {
             io.print(&detail.render(&error.to_string(), program))?;
             Ok(None)

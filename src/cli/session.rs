@@ -152,9 +152,6 @@ impl<'a, 'io> Session<'a, 'io> {
     /// Names, one a line, below `Keys`.
     pub(super) fn print_list(&mut self, envelope: &Envelope, path: &str) -> Result<(), Failure> {
         self.refuse_raw()?;
-        if self.global.field.is_some() {
-            return Err(Failure::local("-field does not apply to a list: use -format=json"));
-        }
         let keys = envelope.keys().filter(|keys| !keys.is_empty());
         match (keys, self.format) {
             (Some(keys), Format::Table) => {

@@ -42,9 +42,6 @@ pub(super) fn is_dropped(command: &str, flag: &str) -> Result<bool, Failure> {
 /// Refuses a global flag that this command cannot honour, before anything is sent.
 pub(super) fn check_global(command: &str, global: &GlobalFlags, env: &Env) -> Result<(), Failure> {
     let is_among = |groups: &[&str]| groups.iter().any(|group| is_in(command, group));
-    if global.field.is_some() && is_among(WITHOUT_FIELDS) {
-        return Err(Failure::local(format!("-field does not apply to `{command}`")));
-    }
     if is_among(READ_THEIR_REPLY) && global.wrap_ttl(env)?.is_some() {
         return Err(Failure::remote(format!(
             "-wrap-ttl and VAULT_WRAP_TTL do not apply to `{command}`, which must read the reply"
@@ -89,48 +86,6 @@ const FLAGS: &[(&str, &str, &str)] = &[
 /// The flags of Vault's own `operator migrate`, which has no subcommands.
 const STORAGE_MIGRATION_FLAGS: [&str; 5] =
     ["config", "log-level", "max-parallel", "reset", "start"];
-
-/// These commands print a message, a document or a table of several columns.
-const WITHOUT_FIELDS: &[&str] = &[
-    "agent",
-    "audit",
-    "auth",
-    "debug",
-    "events",
-    "kv cp",
-    "kv diff",
-    "kv enable-versioning",
-    "kv find",
-    "kv mv",
-    "kv tree",
-    "lease revoke",
-    "monitor",
-    "namespace delete",
-    "namespace unlock",
-    "operator benchmark",
-    "operator members",
-    "operator migrate",
-    "operator raft autopilot state",
-    "operator raft join",
-    "operator raft list-peers",
-    "operator rotate",
-    "path-help",
-    "pki health-check",
-    "pki list-intermediates",
-    "pki verify-sign",
-    "plugin list",
-    "plugin reload",
-    "policy",
-    "print",
-    "proxy",
-    "run",
-    "secrets",
-    "token capabilities",
-    "token revoke",
-    "transit",
-    "version",
-    "version-history",
-];
 
 /// These commands would show a wrapped reply as an empty one, and lose its wrapping token.
 const READ_THEIR_REPLY: &[&str] = &[

@@ -57,7 +57,7 @@ async fn run(
     let failed = |error| Failure::during(format_args!("Error {doing} {from}"), error);
     let response = session.client()?.send(&request).await.map_err(failed)?;
     let envelope = response.envelope().map_err(failed)?.unwrap_or_default();
-    if session.format != Format::Table || session.global.field.is_some() {
+    if session.format != Format::Table {
         return session.print_envelope(&envelope);
     }
     session.warn_all(&envelope.warnings);

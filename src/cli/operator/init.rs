@@ -77,10 +77,6 @@ pub(crate) async fn run(session: &mut Session<'_, '_>, args: &Args) -> Result<()
     if args.ceremony {
         return ceremony::hold(session, &made).await;
     }
-    if let Some(field) = session.global.field.clone() {
-        let value = made.to_value();
-        return session.print_field(value.get(&field), &field, "map");
-    }
     match session.format {
         Format::Table => {
             let text = made.to_text(session.program, is_auto_unseal);

@@ -85,8 +85,8 @@ pub(super) async fn run(session: &mut Session<'_, '_>, args: &Args) -> Result<()
             credentials::obtain(session, args, &destination).await?;
         return session.print_envelope(&envelope);
     }
-    if session.global.field.is_some() || session.global.wrap_ttl(session.env)?.is_some() {
-        return Err(Failure::local("-field and -wrap-ttl apply to `ssh` only with -no-exec"));
+    if session.global.wrap_ttl(session.env)?.is_some() {
+        return Err(Failure::local("-wrap-ttl applies to `ssh` only with -no-exec"));
     }
     let files = Scratch::within(&std::env::temp_dir())?;
     let mut options = host_key_options(session, args, &files).await?;

@@ -22,8 +22,8 @@ pub(super) fn check(
     if !session.io.is_input_terminal || !session.io.is_output_terminal {
         return Err(Failure::local("-ceremony needs a terminal for the key holders to use"));
     }
-    if session.format != Format::Table || session.global.field.is_some() {
-        return Err(Failure::local("-ceremony cannot be combined with -format or -field"));
+    if session.format != Format::Table {
+        return Err(Failure::local("-ceremony cannot be combined with -format"));
     }
     if is_auto_unseal || !args.pgp_keys.is_empty() {
         return Err(Failure::local("-ceremony cannot be used with -pgp-keys or auto-unseal"));
