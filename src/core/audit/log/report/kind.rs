@@ -66,7 +66,9 @@ impl Kind {
 pub(super) fn of(path: &str, operation: &str, mount_class: &str, gave_token: bool) -> Kind {
     if let Some(sys) = path.strip_prefix("sys/") {
         let below = |prefixes: &[&str]| prefixes.iter().any(|prefix| begins(sys, prefix));
-        return if below(&["policies", "policy"]) {
+        // Like `sys/capabilities`, these are sent as updates but change no policy.
+        let queries = ["policies/check", "policies/explain", "policies/who-can"];
+        return if below(&["policies", "policy"]) && !below(&queries) {
             Kind::Policy
         } else if below(&["auth", "locked-users"]) {
             Kind::Auth

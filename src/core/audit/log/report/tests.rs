@@ -94,6 +94,8 @@ fn filters_let_through_what_they_name() {
 fn kinds_are_told_from_paths() {
     for (path, operation, class, gave_token, expected) in [
         ("sys/policies/acl/x", "update", "secret", false, Kind::Policy),
+        ("sys/policies/who-can", "update", "secret", false, Kind::System),
+        ("sys/policies/acl/check", "update", "secret", false, Kind::Policy),
         ("sys/policy", "list", "secret", false, Kind::Policy),
         ("sys/auth/userpass", "update", "secret", false, Kind::Auth),
         ("sys/mounts/kv", "update", "secret", false, Kind::Mount),
