@@ -17,7 +17,8 @@ class Guide(Case):
         old = Api(source)
         old.mount("transit", "transit")
         old.write("transit/keys/orders")
-        cluster = Cluster(self.folder, 1)
+        declared = 'audit "file" "file" {\n  options {\n    file_path = "discard"\n  }\n}\n'
+        cluster = Cluster(self.folder, 1, more_configuration=declared)
         self.addCleanup(cluster.stop)
         cluster.set_keys(source.shares, source.token)
         node = cluster.nodes[0].start()
@@ -26,7 +27,9 @@ class Guide(Case):
         def follow(heading):
             return manual.run_example(node, "migration/README.md", heading, source.folder, env=env)
 
-        self.assertIn("The servers agree.", follow("Rehearse"))
+        rehearsed = follow("Rehearse")
+        self.assertIn("sys/audit/file/: skipped, because the new nodes' configuration declares it", rehearsed)
+        self.assertIn("The servers agree.", rehearsed)
         follow("Cut over")
         self.assertNotIn("external_effects_paused", {name for name, value in node.seal_status().items() if value})
         self.assertIn("Nonce", follow("Replace the unseal keys"))

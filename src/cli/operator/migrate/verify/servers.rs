@@ -44,13 +44,13 @@ impl Servers {
             if !means_absent(status) {
                 return Err(Trouble::Refused(why));
             }
-            self.skipped.lock().insert(request.path().to_owned(), why);
+            self.skip(request.path(), why);
             Ok(())
         })
         .await
     }
 
-    async fn of_new(&self, request: &Request) -> Result<Option<Value>, Trouble> {
+    pub(super) async fn of_new(&self, request: &Request) -> Result<Option<Value>, Trouble> {
         data(&self.new, request, |status, reason| {
             let why = format!("the new cluster answered {status}: {reason}");
             if means_absent(status) { Ok(()) } else { Err(Trouble::Refused(why)) }
@@ -58,7 +58,12 @@ impl Servers {
         .await
     }
 
-    /// Returns each path of which it is unknown what the source holds, with the source's answer.
+    /// Notes that a path is not compared, for a reason that is no fault of the migration.
+    pub(super) fn skip(&self, path: &str, why: String) {
+        self.skipped.lock().insert(path.to_owned(), why);
+    }
+
+    /// Returns each path that was skipped, with the reason.
     pub(super) fn into_skipped(self) -> BTreeMap<String, String> {
         self.skipped.into_inner()
     }

@@ -131,13 +131,7 @@ impl Task {
                     self.use_key(servers, path, &key, found).await?;
                 }
             }
-            Check::AuditDevices => {
-                for (name, _) in found.table(path, read().await?) {
-                    let path = format!("{path}-hash/{}", name.trim_end_matches('/'));
-                    let hashes = servers.both(Request::write(&path, &json!({ "input": PROBE })));
-                    found.exactly(&path, hashes.await?);
-                }
-            }
+            Check::AuditDevices => audit_devices(servers, path, found).await?,
             Check::Mounts(_, table) => {
                 for (name, mount) in found.table(path, read().await?) {
                     self.enter_mount(table, &name, &mount, found);
@@ -237,6 +231,29 @@ impl Task {
     fn inner(&self, check: &'static Check, name: &str) -> Self {
         Self { check, prefix: self.prefix.clone(), name: name.to_owned(), outer: self.name.clone() }
     }
+}
+
+/// Compares the settings and the salt of each audit device. A device that the new nodes declare has
+/// the settings of their configuration, so only its salt comes from the source.
+async fn audit_devices(servers: &Servers, path: &str, found: &mut Outcome) -> Result<(), Trouble> {
+    let (mut old, mut new) = servers.both(Request::read(path)).await?;
+    let health = servers.of_new(&Request::read(&format!("{path}-health")).never_wrapped()).await?;
+    let devices = health.as_ref().and_then(|health| health.get("devices")?.as_object());
+    let is_declared = |device: &Value| device.get("declared") == Some(&Value::Bool(true));
+    let mut shared = Vec::new();
+    for (name, _) in devices.into_iter().flatten().filter(|(_, device)| is_declared(device)) {
+        let remove = |table: &mut Option<Value>| table.as_mut()?.as_object_mut()?.swap_remove(name);
+        remove(&mut new);
+        shared.extend(remove(&mut old).map(|_| name.clone()));
+        servers.skip(&format!("{path}/{name}"), "the new nodes' configuration declares it".into());
+    }
+    shared.extend(found.table(path, (old, new)).into_iter().map(|(name, _)| name));
+    for name in shared {
+        let path = format!("{path}-hash/{}", name.trim_end_matches('/'));
+        let hashes = servers.both(Request::write(&path, &json!({ "input": PROBE })));
+        found.exactly(&path, hashes.await?);
+    }
+    Ok(())
 }
 
 type Both = (Option<Value>, Option<Value>);
