@@ -26,6 +26,9 @@ resource "vault_password_policy" "it" {
 resource "vault_quota_rate_limit" "all" {
   name = "all"
   rate = 5000 * var.round
+
+  # The provider refuses this unless the server reports Vault 1.20 or later.
+  group_by = "ip"
 }
 
 resource "vault_quota_rate_limit" "mount" {
