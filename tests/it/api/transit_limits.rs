@@ -70,6 +70,26 @@ fn a_key_with_more_versions_than_rotation_allows_is_restored_trimmed_and_deleted
 }
 
 #[test]
+fn a_backup_says_which_limit_to_raise_and_one_beyond_all_limits_is_refused() {
+    let server = server();
+    let mut large = backup(&server, &json!({}));
+    let version = large["versions"][0].clone();
+    // Long certificate chains make a few versions as large as many thousands.
+    let mut with_mebibytes = |count: usize| {
+        let mut version = version.clone();
+        version["certificate_chain"] = json!(["A".repeat(1 << 19)]);
+        large["versions"] = vec![version; 2 * count].into();
+        large["key"]["latest"] = (2 * count).into();
+        text_of(&large)
+    };
+    assert!(server.read("transit/backup/a").unwrap().warnings.iter().all(|w| !w.contains("MiB")));
+    write(&server, "restore/large", &with_mebibytes(8)).unwrap();
+    let warnings = server.read("transit/backup/large").unwrap().warnings;
+    assert!(warnings.iter().any(|w| w.contains("max_transaction_size to 9 MiB")), "{warnings:?}");
+    assert!(failed(&server, "restore/huge", &with_mebibytes(32)).contains("at most 32 MiB"));
+}
+
+#[test]
 #[expect(clippy::type_complexity, reason = "a table")]
 fn a_backup_that_says_what_no_key_can_be_is_refused() {
     let server = server();
