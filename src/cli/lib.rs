@@ -163,7 +163,7 @@ enum Command {
     Delete(delete::Args),
     List(list::Args),
     /// List all keys under a path, recursively
-    #[command(after_help = examples(&["scan secret/metadata"]))]
+    #[command(after_help = examples(&["scan sys/namespaces"]))]
     Scan(list::Args),
     Patch(patch::Args),
     Unwrap(unwrap::Args),
