@@ -290,6 +290,7 @@ class Clients(AzureCase):
         tenant, root = self.tenant, self.tenant.root
         client = hvac.Client(self.server.address, self.server.token)
         client.sys.enable_secrets_engine("azure")
+        self.addCleanup(self.server.delete, "sys/mounts/azure")
         engine = client.secrets.azure
         engine.configure(self.azure.subscription, self.azure.tenant, root.client_id, root.secret, "AzurePublicCloud")
         self.assertEqual(engine.read_config()["client_id"], root.client_id)
