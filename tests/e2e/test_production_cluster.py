@@ -212,7 +212,7 @@ class ProductionCluster(Case):
         )
         self.expect(self.admin.delete("auth/userpass/users/leaver"), 204)
         for heading, replace, evidence in (
-            ("Who has access", None, ["alice", "admin"]),
+            ("Who has access", None, ["alice", "admin", r"\tuserpass-alice\tadmin,default"]),
             ("Who accessed a secret", logs, [r" read +secret/data/billing/db +userpass-alice.* admin"]),
             ("Identities and sessions", None, ["userpass/", r"token_max_ttl +8h"]),
             ("Logins and changes", logs, ["login/mallory", "acl/reviewed", "users/leaver", "secret/data/billing/db"]),
