@@ -55,17 +55,36 @@ class Benchmark(harness.DevCase):
         self.assertRegex(ran.err, "sys/mounts/benchmark-.*permission denied")
         self.assertNotIn("Could not remove", ran.err)
 
-    def test_interrupt_reports_and_cleans_up(self):
-        before = inventory(self.server)
+    def start(self, wrapper, duration):
         env = clean_env(self.folder, VAULT_ADDR=self.server.address, VAULT_TOKEN=self.server.token)
-        arguments = ["-workload=approle-login,kv-read", "-duration=1h", "-clients=2", "-secrets=3"]
-        running = Process([harness.STRONGROOM, "operator", "benchmark", *arguments], self.folder, "benchmark", env)
+        arguments = ["-workload=approle-login,kv-read", f"-duration={duration}", "-clients=2", "-secrets=3"]
+        command = [*wrapper, harness.STRONGROOM, "operator", "benchmark", *arguments]
+        running = Process(command, tempfile.mkdtemp(dir=self.folder), "benchmark", env)
         self.addCleanup(running.kill)
         running.wait_for_output("Running approle-login")
-        running.signal(signal.SIGINT)
+        return running
+
+    def check_interrupt(self, number):
+        before = inventory(self.server)
+        running = self.start(["env", "--default-signal=HUP"], "1h")
+        running.signal(number)
         harness.wait_for("the command to end", lambda: not running.is_running())
         self.assertRegex(running.output(), r"(?s)\napprole-login +\d+ +0 .*was interrupted")
         self.assertNotIn("Running kv-read", running.output())
+        harness.wait_for("the clean-up to take effect", lambda: inventory(self.server) == before)
+
+    def test_interrupt_reports_and_cleans_up(self):
+        self.check_interrupt(signal.SIGINT)
+
+    def test_hangup_reports_and_cleans_up(self):
+        self.check_interrupt(signal.SIGHUP)
+
+    def test_hangup_under_nohup_stops_nothing(self):
+        before = inventory(self.server)
+        running = self.start(["nohup"], "1s")
+        running.signal(signal.SIGHUP)
+        harness.wait_for("the command to end", lambda: not running.is_running())
+        self.assertEqual(running.popen.returncode, 0, running.output())
         harness.wait_for("the clean-up to take effect", lambda: inventory(self.server) == before)
 
     def test_slow_every_workload_runs_in_a_namespace(self):

@@ -6,6 +6,7 @@ use std::time::Duration;
 use bytes::Bytes;
 use clap::builder::{PossibleValuesParser, RangedU64ValueParser};
 use serde_json::{Value, json};
+use strongroom_base::platform::SignalStream;
 use strongroom_base::rng::{Rng, SystemRng};
 use strongroom_base::secret::Secret;
 use strongroom_client::{Client, Mode, Request};
@@ -146,33 +147,36 @@ impl Benchmark<'_> {
 
 /// Sets `stop` at the first signal, and returns at the second.
 async fn second_interrupt(stop: &Stop, name: &str) -> Failure {
-    if let Err(error) = interrupt().await {
-        return error.into();
-    }
-    stop.set();
-    if let Err(error) = interrupt().await {
+    if let Err(error) = two_signals(stop).await {
         return error.into();
     }
     let text = format!(
         "Interrupted again: remove the mounts, the auth method and the policy whose names start \
-         with {name}. Their tokens expire by themselves."
+         with {name}, and the auth method's entity. Their tokens expire by themselves."
     );
     Failure::local(text).exit(INTERRUPTED)
 }
 
-#[cfg(unix)]
-async fn interrupt() -> std::io::Result<()> {
-    use tokio::signal::unix::{SignalKind, signal};
-    let mut terminate = signal(SignalKind::terminate())?;
+/// A hangup counts only as the first signal, because a terminal that closes may send two.
+async fn two_signals(stop: &Stop) -> std::io::Result<()> {
+    let (mut interrupt, mut terminate) = (SignalStream::interrupt()?, SignalStream::terminate()?);
+    let hang_up = SignalStream::hang_up_unless_ignored()?;
+    let hung_up = async {
+        match hang_up {
+            Some(mut stream) => stream.recv().await,
+            None => std::future::pending().await,
+        }
+    };
     tokio::select! {
-        interrupted = tokio::signal::ctrl_c() => interrupted,
+        _ = interrupt.recv() => {}
+        _ = terminate.recv() => {}
+        _ = hung_up => {}
+    }
+    stop.set();
+    tokio::select! {
+        _ = interrupt.recv() => Ok(()),
         _ = terminate.recv() => Ok(()),
     }
-}
-
-#[cfg(not(unix))]
-async fn interrupt() -> std::io::Result<()> {
-    tokio::signal::ctrl_c().await
 }
 
 /// The clients of one address share a pool, which opens a connection for each request in progress.

@@ -22,6 +22,11 @@ impl SignalStream {
         signal(SignalKind::hangup()).map(Self)
     }
 
+    /// Listens for SIGHUP, unless the process was started to ignore it, as `nohup` does.
+    pub fn hang_up_unless_ignored() -> io::Result<Option<Self>> {
+        (!is_ignored(libc::SIGHUP)).then(Self::hang_up).transpose()
+    }
+
     /// Listens for SIGINT.
     pub fn interrupt() -> io::Result<Self> {
         signal(SignalKind::interrupt()).map(Self)

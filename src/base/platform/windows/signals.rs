@@ -52,6 +52,10 @@ impl SignalStream {
         Ok(Self(Events::None))
     }
 
+    pub fn hang_up_unless_ignored() -> io::Result<Option<Self>> {
+        Ok(None)
+    }
+
     pub fn interrupt() -> io::Result<Self> {
         Ok(Self(Events::Interrupt(ctrl_c()?)))
     }
