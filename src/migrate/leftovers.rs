@@ -69,20 +69,28 @@ const SERVER_RECORDS: &[&str] = &[
     "cluster/",
     "leader/",
     "license",
+    "namespace/forwarded-root-key/",
     "poison-pill",
+    "poison-pill-dr",
+    "primary-addrs/",
     "raft/autopilot/state",
     "raft/tls",
     "recovery-seal-config",
+    "seal-initialization-flag",
+    "status/self-init",
     "versions/",
 ];
 
 /// Records that have no use here, each with the note that tells the operator so.
-const UNNEEDED: [(&str, &str); 4] = [
+const UNNEEDED: &[(&str, &str)] = &[
     ("core/plugin-catalog/", CATALOG_NOTE),
     ("core/plugin-runtime-catalog/", CATALOG_NOTE),
     ("core/recovery-keys-backup", BACKUP_NOTE),
     ("core/unseal-keys-backup", BACKUP_NOTE),
+    ("pki-certificate-counts/", STATISTICS_NOTE),
 ];
+
+const STATISTICS_NOTE: &str = "Client counts, the activity log and usage statistics do not move.";
 
 const CATALOG_NOTE: &str =
     "The catalog of external plugins does not move, because all plugins are built in.";

@@ -44,6 +44,19 @@ class Commands(migration.Migrated):
         cls.unlock_key = cls.old.write("sys/namespaces/api-lock/lock/locked")["unlock_key"]
 
     @classmethod
+    def fill_bookkeeping(cls):
+        """A server writes these only after it has run for a while, or in some setups. None of them is a loss."""
+        for path in (
+            "pki-certificate-counts/2027/01",
+            "core/poison-pill-dr",
+            "core/primary-addrs/a",
+            "core/namespace/forwarded-root-key/a",
+            "core/seal-initialization-flag",
+            "core/status/self-init",
+        ):
+            cls.old.write(f"sys/raw/{path}", value="{}")
+
+    @classmethod
     def fill_losses(cls):
         cls.drops += LOSSES
         cls.old.write("sys/namespaces/own-seal", seal='seal "shamir" {\n shares = 1\n threshold = 1\n}')
