@@ -20,6 +20,7 @@ use tokio::time::Instant;
 
 use crate::cluster::Application;
 use crate::membership::challenge::{admitted_mac, answer_mac, challenge_context};
+use crate::membership::join_log::{JoinLog, WARNING_PAUSE};
 use crate::membership::join_request::Requested;
 use crate::membership::join_tokens::{Token, ask_all};
 use crate::node::context::{NodeContext, REMOVED};
@@ -411,6 +412,7 @@ impl JoinClient {
 pub(crate) async fn retry_join(joining: Arc<JoinClient>, sources: Vec<JoinSource>) {
     let mut asked = false;
     let mut warned_at: Option<Instant> = None;
+    let mut logs: Vec<JoinLog> = sources.iter().map(|_| JoinLog::default()).collect();
     let discovers = sources.iter().any(JoinSource::is_discovered);
     let retry_pause = if discovers { REQUEST_RETRY_PAUSE } else { RETRY_PAUSE };
     while joining
@@ -420,7 +422,8 @@ pub(crate) async fn retry_join(joining: Arc<JoinClient>, sources: Vec<JoinSource
         .is_some_and(|node| node.cluster().identity().issued().is_none())
     {
         let may_warn = warned_at.is_none_or(|at| at.elapsed() >= WARNING_PAUSE);
-        for source in &sources {
+        let mut failures = Vec::new();
+        for (source, log) in sources.iter().zip(&mut logs) {
             match joining.ask_any(source, Suffrage::AsBefore).await {
                 Ok(through) => {
                     if !asked && !through.is_empty() {
@@ -430,6 +433,8 @@ pub(crate) async fn retry_join(joining: Arc<JoinClient>, sources: Vec<JoinSource
                         );
                     }
                     asked = true;
+                    // One source that answers is enough, so the others' failures do not matter.
+                    failures.clear();
                     break;
                 }
                 // A missing permission or a wrong filter would otherwise go unnoticed.
@@ -437,8 +442,14 @@ pub(crate) async fn retry_join(joining: Arc<JoinClient>, sources: Vec<JoinSource
                     tracing::warn!(reasons, "{NOT_FOUND}; will retry");
                     warned_at = Some(Instant::now());
                 }
-                Err(reasons) => tracing::debug!(reasons, "cannot join yet; will retry"),
+                Err(reasons) if source.is_discovered() => {
+                    tracing::debug!(reasons, "cannot join yet; will retry");
+                }
+                Err(reasons) => failures.push((log, reasons)),
             }
+        }
+        for (log, reasons) in failures {
+            log.failed(&reasons);
         }
         // A challenge is valid for minutes, and is renewed well before it expires.
         tokio::time::sleep(if asked { RENEW_PAUSE } else { retry_pause }).await;
@@ -448,12 +459,13 @@ pub(crate) async fn retry_join(joining: Arc<JoinClient>, sources: Vec<JoinSource
 /// Repeats a request with `retry` for as long as the cluster cannot be reached. Runs until dropped.
 pub(crate) async fn retry_join_requests(joining: Arc<JoinClient>) {
     let mut requests = joining.join_retry.subscribe();
+    let mut log = JoinLog::default();
     while requests.wait_for(Option::is_some).await.is_ok() {
         tokio::time::sleep(REQUEST_RETRY_PAUSE).await;
         let Some(join) = requests.borrow().clone() else { continue };
         match joining.try_join(&join).await {
             Err(Error::Unavailable(reason)) => {
-                tracing::debug!(reason, "cannot join yet; will retry");
+                log.failed(&reason);
                 continue;
             }
             Err(error) => tracing::error!(%error, "the join request failed"),
@@ -469,6 +481,7 @@ pub(crate) async fn retry_join_requests(joining: Arc<JoinClient>) {
 /// token is not presented again.
 pub(crate) async fn join_with_file(joining: Arc<JoinClient>, file: PathBuf) {
     let mut refused: Option<[u8; 32]> = None;
+    let mut log = JoinLog::default();
     while joining
         .context
         .consensus
@@ -480,9 +493,7 @@ pub(crate) async fn join_with_file(joining: Arc<JoinClient>, file: PathBuf) {
             if refused != Some(hash) {
                 match joining.join_by_token(&text).await {
                     Ok(()) => return,
-                    Err(Error::Unavailable(reason)) => {
-                        tracing::debug!(reason, "cannot join yet; will retry");
-                    }
+                    Err(Error::Unavailable(reason)) => log.failed(&reason),
                     Err(error) => {
                         tracing::error!(file = %file.display(), %error, "cannot join the cluster");
                         refused = Some(hash);
@@ -520,8 +531,6 @@ const RENEW_PAUSE: Duration = Duration::from_secs(120);
 
 /// The pause before a join request or a discovery is repeated.
 const REQUEST_RETRY_PAUSE: Duration = Duration::from_secs(2);
-
-const WARNING_PAUSE: Duration = Duration::from_secs(60);
 
 /// The number of failed addresses that one line of the log explains.
 const REASONS_MAX: usize = 8;

@@ -7,6 +7,7 @@ pub(crate) mod ca;
 pub(crate) mod challenge;
 pub(crate) mod duplicates;
 pub(crate) mod initialise;
+mod join_log;
 mod join_request;
 pub(crate) mod join_tokens;
 pub(crate) mod joining;
