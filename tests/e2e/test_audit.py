@@ -267,6 +267,12 @@ class Commands(Case):
         self.assertTrue(verdict["whole"])
         text = pathlib.Path(log).read_text().splitlines()
         changed = pathlib.Path(self.folder) / "changed.log"
+        changed.write_bytes("\r\n".join([*text, ""]).encode("utf-8-sig"))
+        self.assertEqual(client.json("audit", "verify", f"-head={chain['node_head']}", str(changed)), verdict)
+        self.assertEqual(chain["node_head"], f"{chain['node']}:{chain['head']}")
+        ran = client.run("audit", "verify", f"-head=other:{'0' * 16}:1:{'0' * 64}", log)
+        self.assertEqual(ran.status, 2, ran)
+        self.assertIn(f'belongs to node "other", but node "{chain["node"]}" wrote', ran.out)
         changed.write_text("\n".join(text[:3] + text[4:]) + "\n")
         ran = client.run("audit", "verify", str(changed))
         self.assertEqual(ran.status, 2, ran)

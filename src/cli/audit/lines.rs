@@ -10,7 +10,8 @@ use crate::failure::Failure;
 use crate::io::Io;
 
 /// Calls `each` with the file's name, the line's number and the line without its newline. `-` is
-/// standard input. Gzipped input is recognized by its content and decompressed.
+/// standard input. Gzipped input is recognized by its content and decompressed. A copy that was
+/// saved with CRLF, a byte order mark or as UTF-16 gives the same lines as the original.
 pub(super) fn each(
     files: &[PathBuf],
     io: &mut Io<'_>,
@@ -57,9 +58,18 @@ fn read(
 ) -> std::io::Result<()> {
     let mut number = 0_u64;
     let mut line = Vec::new();
+    let unit: Option<fn([u8; 2]) -> u16> = match from.fill_buf()? {
+        [0xff, 0xfe, ..] => Some(u16::from_le_bytes),
+        [0xfe, 0xff, ..] => Some(u16::from_be_bytes),
+        _ => None,
+    };
     loop {
         line.clear();
-        let count = from.by_ref().take(LINE_BYTES_MAX).read_until(b'\n', &mut line)?;
+        let mut limited = from.by_ref().take(LINE_BYTES_MAX);
+        let count = match unit {
+            Some(unit) => read_utf16(&mut limited, unit, &mut line)?,
+            None => limited.read_until(b'\n', &mut line)?,
+        };
         if count == 0 {
             return Ok(());
         }
@@ -72,8 +82,26 @@ fn read(
         if ends {
             line.pop();
         }
-        each(name, number, &line);
+        let text = line.strip_suffix(b"\r").unwrap_or(&line);
+        // Files that were concatenated can each have a mark.
+        each(name, number, text.strip_prefix("\u{feff}".as_bytes()).unwrap_or(text));
     }
+}
+
+/// Appends a line of UTF-16 to `line` as UTF-8, and returns the number of bytes that it read.
+fn read_utf16(
+    from: &mut impl BufRead,
+    unit: fn([u8; 2]) -> u16,
+    line: &mut Vec<u8>,
+) -> std::io::Result<usize> {
+    let mut units = Vec::new();
+    while units.last() != Some(&u16::from(b'\n')) && !from.fill_buf()?.is_empty() {
+        let mut pair = [0; 2];
+        from.read_exact(&mut pair)?;
+        units.push(unit(pair));
+    }
+    line.extend_from_slice(String::from_utf16_lossy(&units).as_bytes());
+    Ok(units.len() * 2)
 }
 
 /// RFC 1952, section 2.3.1.
@@ -81,3 +109,6 @@ const GZIP_MAGIC: [u8; 2] = [0x1f, 0x8b];
 
 /// More than a record of the largest request has.
 const LINE_BYTES_MAX: u64 = 512 << 20;
+
+#[cfg(test)]
+mod tests;

@@ -39,7 +39,8 @@ pub(crate) struct Args {
     /// in the kv commands.
     #[arg(long, value_name = "PATH")]
     path: Option<String>,
-    /// Show only this caller: an entity ID, a display name, or an accessor as it is logged.
+    /// Show only this caller: an entity ID, a display name, a login role, or an accessor as it is
+    /// logged.
     #[arg(long, value_name = "WHO")]
     entity: Option<String>,
     /// Show only this kind of request: secret, login, token, policy, auth, mount, key, audit or

@@ -19,7 +19,8 @@ use crate::session::Session;
 ///
 /// Without -key, it detects simple edits. With -key, it also detects a recomputed hash chain.
 /// Detecting truncation requires a -head that you saved earlier. `read sys/audit-chain/PATH` shows
-/// the key and the current head. The exit code is 2 if the log is not intact.
+/// the key and the current head. The exit code is 2 if the log is not intact, or cannot be
+/// verified.
 #[derive(clap::Args)]
 #[command(after_help = examples(&["audit verify -key=@chain.key audit.log.1.gz audit.log"]))]
 pub(crate) struct Args {
@@ -30,7 +31,8 @@ pub(crate) struct Args {
     /// device gets a new key each time it is enabled.
     #[arg(long, value_name = "KEY", action = clap::ArgAction::Append)]
     key: Vec<String>,
-    /// Previously saved chain head, as segment:number:hash. May be repeated.
+    /// Previously saved chain head, as segment:number:hash or node:segment:number:hash. May be
+    /// repeated.
     #[arg(long, value_name = "HEAD", action = clap::ArgAction::Append)]
     head: Vec<String>,
 }
@@ -46,8 +48,13 @@ pub(crate) fn run(session: &mut Session<'_, '_>, args: &Args) -> Result<(), Fail
         };
         keys.push(text.parse::<ChainKey>().map_err(Failure::local)?);
     }
-    let heads = args.head.iter().map(|head| head.parse::<Head>().map_err(Failure::local));
-    let mut verifier = Verifier::new(keys, heads.collect::<Result<_, _>>()?);
+    let heads = args.head.iter().map(|text| saved_head(text)).collect::<Result<Vec<_>, _>>()?;
+    let mut verifier = Verifier::new(keys, heads.iter().map(|(_, head)| head.clone()).collect());
+    for (node, head) in &heads {
+        if let Some(node) = node {
+            verifier.attribute(head, node);
+        }
+    }
     lines::each(&args.files, session.io, |file, number, line| verifier.line(file, number, line))?;
     let verdict = verifier.end();
     let is_whole = verdict.is_whole();
@@ -59,6 +66,14 @@ pub(crate) fn run(session: &mut Session<'_, '_>, args: &Args) -> Result<(), Fail
         _ => session.print_value(&value(&verdict))?,
     }
     if is_whole { Ok(()) } else { Err(Failure::silent(REMOTE)) }
+}
+
+/// Parses a head, and the name of its node if that comes first. The name may contain colons.
+fn saved_head(text: &str) -> Result<(Option<&str>, Head), Failure> {
+    let text = document::trimmed(text);
+    let node = text.rsplitn(4, ':').nth(3);
+    let head = node.and_then(|node| text.get(node.len() + 1..)).unwrap_or(text);
+    Ok((node, head.parse::<Head>().map_err(Failure::local)?))
 }
 
 fn print(session: &mut Session<'_, '_>, verdict: &Verdict, by_key: bool) -> Result<(), Failure> {
@@ -85,6 +100,8 @@ fn print(session: &mut Session<'_, '_>, verdict: &Verdict, by_key: bool) -> Resu
     }
     session.io.print(if findings.is_empty() {
         "The log is intact."
+    } else if verdict.is_inconclusive() {
+        "The log could NOT be verified."
     } else {
         "The log is NOT intact."
     })
@@ -98,6 +115,7 @@ fn value(verdict: &Verdict) -> Value {
             json!({
                 "file": finding.place.as_ref().map(|place| &place.file),
                 "line": finding.place.as_ref().map(|place| place.line),
+                "last_line": finding.last_line,
                 "what": finding.what.to_string(),
             })
         })

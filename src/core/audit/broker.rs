@@ -401,6 +401,11 @@ impl Broker {
         table.devices.get(path).map(|(_, device)| device.health()).unwrap_or_default()
     }
 
+    /// Returns the name under which this node writes its chains.
+    pub fn node(&self) -> &str {
+        &self.around.node
+    }
+
     /// Where the chain of a device has come to on this node.
     pub fn head(&self, path: &str) -> Option<Head> {
         self.table().devices.get(path).and_then(|(_, device)| device.head())

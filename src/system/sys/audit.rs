@@ -26,7 +26,7 @@ pub(super) fn routes() -> Vec<Route<Node>> {
         Route::new("audit-hash/{path...}", "Hash a value as an audit device would.").write(hash),
         Route::new(
             "audit-chain/{path...}",
-            "Read the key and the current head of an audit device's hash chain.",
+            "Read the key and the current head of an audit device's hash chain, and the head's node.",
         )
         .sudo()
         .read(chain),
@@ -187,9 +187,12 @@ async fn hash(call: &mut Call<'_, Node>, input: Hash) -> Result<Reply, Error> {
 async fn chain(call: &mut Call<'_, Node>, input: DevicePath) -> Result<Reply, Error> {
     let device = stored(call, &input.path)?;
     let head = call.state.audit().head(&device.path);
+    let node = call.state.audit().node().to_owned();
     Reply::of(&json!({
         "key": ChainKey::of_salt(device.hasher()?.salt()).text(),
-        "head": head.map(|head| head.to_string()),
+        "head": head.as_ref().map(ToString::to_string),
+        "node_head": head.map(|head| format!("{node}:{head}")),
+        "node": node,
     }))
 }
 

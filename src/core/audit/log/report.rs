@@ -23,7 +23,7 @@ pub struct Filter {
     /// Selects a path and all below it; each `*` matches any text. A path matches with or
     /// without its namespace.
     pub path: Option<String>,
-    /// An entity's id, a display name, or an accessor as the log shows it.
+    /// An entity's id, a display name, a login role, or an accessor as the log shows it.
     pub entity: Option<String>,
     pub kind: Option<Kind>,
     /// The names of the operations to select; empty selects all.
@@ -71,6 +71,9 @@ pub struct Row {
     pub path: String,
     /// The display name of the token; empty where there was none.
     pub who: String,
+    /// The role that the token's metadata names. All AppRole tokens share one display name.
+    #[serde(skip_serializing_if = "String::is_empty")]
+    pub role: String,
     pub entity: String,
     /// As the log shows it: an HMAC, unless the device was told otherwise.
     pub accessor: String,
@@ -130,7 +133,15 @@ struct Auth {
     accessor: String,
     display_name: String,
     entity_id: String,
+    metadata: Option<Metadata>,
     policy_results: Option<PolicyResults>,
+}
+
+/// Each auth method names the role of a login under one of these keys.
+#[derive(Deserialize)]
+struct Metadata {
+    role_name: Option<String>,
+    role: Option<String>,
 }
 
 #[derive(Default, Deserialize)]
@@ -318,11 +329,20 @@ impl Filter {
             && self
                 .entity
                 .as_ref()
-                .is_none_or(|who| [&row.entity, &row.who, &row.accessor].contains(&who))
+                .is_none_or(|who| [&row.entity, &row.who, &row.role, &row.accessor].contains(&who))
     }
 }
 
 impl Row {
+    /// Returns the caller as tables show it: the display name, followed by the role.
+    fn caller(&self) -> String {
+        match (self.who.as_str(), self.role.as_str()) {
+            ("", _) => "(no token)".to_owned(),
+            (who, "") => who.to_owned(),
+            (who, role) => format!("{who} (role {role})"),
+        }
+    }
+
     fn is_below(&self, pattern: &str) -> bool {
         std::iter::once(&self.path).chain(&self.short_path).any(|path| {
             covers(pattern, path)
@@ -336,24 +356,31 @@ fn row(entry: Entry, filter: &Filter) -> Row {
     let Entry { time, auth, request, response, error, .. } = entry;
     let results = auth.policy_results.unwrap_or_default();
     let answered_login = response.is_some_and(|response| response.auth.is_some());
-    let is_refused = error.contains("permission denied");
+    // The `kv` commands look up a secret's mount first, and stop there if that is refused.
+    let looked_up = request.path.strip_prefix(MOUNT_LOOKUP).filter(|_| !error.is_empty());
+    let is_refused = error.contains("permission denied")
+        || (looked_up.is_some() && error.contains("preflight capability check"));
     // Any token may call these routes, which then check the policies for each secret themselves.
-    let checks_policies = request.path.starts_with("sys/kv/");
+    let checks_policies = request.path.starts_with("sys/kv/") || looked_up.is_some();
     let outcome = match (error.is_empty(), is_refused) {
         (true, _) => Outcome::Allowed,
         (false, true) if !results.allowed || checks_policies => Outcome::Refused,
         (false, _) => Outcome::Failed,
     };
     let reason = if results.refusal.is_empty() { plain(&error) } else { results.refusal };
+    let subject = looked_up.unwrap_or(&request.path);
     Row {
         time,
-        kind: kind::of(&request.path, &request.operation, &request.mount_class, answered_login),
+        kind: kind::of(subject, &request.operation, &request.mount_class, answered_login),
         outcome,
         via: String::new(),
-        short_path: filter.short_path(&request.path, &request.mount_point, &request.mount_type),
+        short_path: looked_up.map(str::to_owned).or_else(|| {
+            filter.short_path(&request.path, &request.mount_point, &request.mount_type)
+        }),
         operation: request.operation,
         path: request.path,
         who: auth.display_name,
+        role: auth.metadata.and_then(|of| of.role_name.or(of.role)).unwrap_or_default(),
         entity: auth.entity_id,
         accessor: auth.accessor,
         remote: request.remote_address,
@@ -396,6 +423,8 @@ fn covers(pattern: &str, path: &str) -> bool {
     }
     true
 }
+
+const MOUNT_LOOKUP: &str = "sys/internal/ui/mounts/";
 
 /// What a report holds in memory.
 const ROWS_MAX: usize = 1_000_000;

@@ -1,6 +1,6 @@
 //! Checks whether an audit log is intact, and finds where it is not.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 
 use super::chain::{ChainKey, Head, Sealed};
@@ -10,9 +10,17 @@ pub struct Verifier {
     keys: Vec<ChainKey>,
     /// Heads that someone has remembered, and whether they were met.
     remembered: Vec<(Head, bool)>,
+    /// The segments of remembered heads that the log has records of.
+    segments_met: BTreeSet<String>,
     last: Option<Last>,
-    /// Lines that are no records, since the last one that was.
-    strange: Vec<(Location, u64)>,
+    /// The nodes that remembered heads are known to belong to, by segment.
+    owners: BTreeMap<String, String>,
+    /// The nodes that the first records of the segments name.
+    writers: BTreeSet<String>,
+    /// The lines since the last record that are not records, with one entry for each file.
+    strange: Vec<Strange>,
+    /// The file of the last record.
+    record_file: Option<String>,
     /// Which key made a segment's records: the one that made the first.
     made_by: BTreeMap<String, usize>,
     verdict: Verdict,
@@ -21,6 +29,14 @@ pub struct Verifier {
 struct Last {
     head: Head,
     file: String,
+}
+
+/// Consecutive lines of one file that are not records.
+struct Strange {
+    first: Location,
+    last_line: u64,
+    last_length: u64,
+    follows_record: bool,
 }
 
 /// A line, counted from 1.
@@ -35,6 +51,8 @@ pub struct Location {
 pub struct Finding {
     /// `None`: at the end of all that was given.
     pub place: Option<Location>,
+    /// The last line, if consecutive lines have the same problem.
+    pub last_line: Option<u64>,
     pub what: What,
 }
 
@@ -50,6 +68,8 @@ pub enum What {
     OutOfOrder { number: u64 },
     /// No record of the chain.
     Foreign,
+    /// No line of the file is a record of a chain.
+    Unchained,
     /// No key that was given made it.
     NotByKey,
     /// The next segment says that the one before went on, or was another.
@@ -58,6 +78,10 @@ pub enum What {
     WithoutLink,
     /// What was remembered is not there: the end was cut off, or a file was not given.
     NotMet(Head),
+    /// A remembered head belongs to `owner`, but `writers` wrote the log.
+    OtherNode { owner: String, writers: String },
+    /// The log has no record of a remembered head's segment, and the head names no other node.
+    OtherSegment { head: Head, writers: String },
     /// What was remembered has another hash.
     OtherHash(Head),
 }
@@ -85,25 +109,35 @@ impl Verifier {
         Self {
             keys,
             remembered: remembered.into_iter().map(|head| (head, false)).collect(),
+            segments_met: BTreeSet::new(),
             last: None,
+            owners: BTreeMap::new(),
+            writers: BTreeSet::new(),
             strange: Vec::new(),
+            record_file: None,
             made_by: BTreeMap::new(),
             verdict: Verdict::default(),
         }
     }
 
-    /// One line, without its newline.
+    /// Says which node a remembered head was read from.
+    pub fn attribute(&mut self, head: &Head, node: &str) {
+        self.owners.insert(head.segment.clone(), node.to_owned());
+    }
+
+    /// Reads one line, without its newline. An empty line is skipped.
     pub fn line(&mut self, file: &str, number: u64, line: &[u8]) {
+        if line.is_empty() {
+            return;
+        }
         let place = Location { file: file.to_owned(), line: number };
         let Some(sealed) = Sealed::read(line) else {
-            let length = u64::try_from(line.len()).unwrap_or(u64::MAX);
-            if self.strange.len() >= FINDINGS_MAX {
-                self.find(Some(place), What::Foreign);
-            } else {
-                self.strange.push((place, length));
-            }
+            self.note_strange(place, u64::try_from(line.len()).unwrap_or(u64::MAX));
             return;
         };
+        if self.record_file.as_deref() != Some(file) {
+            self.record_file = Some(file.to_owned());
+        }
         self.verdict.records += 1;
         self.verdict.first.get_or_insert_with(|| sealed.head.clone());
         let follows = self.place_in_chain(&place, &sealed);
@@ -113,6 +147,9 @@ impl Verifier {
             self.find(Some(place), What::NotByKey);
         } else {
             self.meet(&place, &sealed.head);
+            if sealed.head.number == 1 && self.writers.len() < WRITERS_MAX {
+                self.writers.extend(sealed.link().map(|link| link.node));
+            }
         }
         // What is out of order does not move the place where the next one belongs.
         if follows {
@@ -125,10 +162,40 @@ impl Verifier {
         let missed: Vec<Head> =
             self.remembered.iter().filter(|(_, met)| !met).map(|(head, _)| head.clone()).collect();
         for head in missed {
-            self.find(None, What::NotMet(head));
+            let what = self.why_missed(head);
+            self.find(None, what);
         }
         self.verdict.last = self.last.map(|last| last.head);
         self.verdict
+    }
+
+    fn why_missed(&self, head: Head) -> What {
+        let owner = self.owners.get(&head.segment);
+        if self.writers.is_empty()
+            || self.segments_met.contains(&head.segment)
+            || owner.is_some_and(|owner| self.writers.contains(owner))
+        {
+            return What::NotMet(head);
+        }
+        let writers = self.writers.iter().map(|node| format!("{node:?}"));
+        let writers = writers.collect::<Vec<_>>().join(" and ");
+        match owner {
+            Some(owner) => What::OtherNode { owner: owner.clone(), writers },
+            None => What::OtherSegment { head, writers },
+        }
+    }
+
+    fn note_strange(&mut self, place: Location, last_length: u64) {
+        let last_line = place.line;
+        let run = self.strange.last_mut();
+        if let Some(run) =
+            run.filter(|run| run.first.file == place.file && run.last_line < last_line)
+        {
+            (run.last_line, run.last_length) = (last_line, last_length);
+            return;
+        }
+        let follows_record = self.record_file.as_ref() == Some(&place.file);
+        self.strange.push(Strange { first: place, last_line, last_length, follows_record });
     }
 
     /// Whether the next record is to follow this one.
@@ -173,14 +240,21 @@ impl Verifier {
 
     /// What is no record: a torn line, if the segment after says so, or else put there.
     fn report_strange(&mut self, torn: u64) {
-        let strange = std::mem::take(&mut self.strange);
-        let count = strange.len();
-        for (at, (place, length)) in strange.into_iter().enumerate() {
-            if torn > 0 && length == torn && at + 1 == count {
-                self.verdict.torn += 1;
-            } else {
-                self.find(Some(place), What::Foreign);
+        let mut strange = std::mem::take(&mut self.strange);
+        if let Some(run) = strange.last_mut().filter(|run| torn > 0 && run.last_length == torn) {
+            self.verdict.torn += 1;
+            run.last_line = run.last_line.saturating_sub(1);
+        }
+        for Strange { first, last_line, follows_record, .. } in strange {
+            if last_line < first.line {
+                continue;
             }
+            let has_records = follows_record || self.record_file.as_ref() == Some(&first.file);
+            self.list(Finding {
+                last_line: (last_line > first.line).then_some(last_line),
+                place: Some(first),
+                what: if has_records { What::Foreign } else { What::Unchained },
+            });
         }
     }
 
@@ -204,6 +278,9 @@ impl Verifier {
     fn meet(&mut self, place: &Location, head: &Head) {
         let mut others = Vec::new();
         for (remembered, met) in &mut self.remembered {
+            if remembered.segment == head.segment && !self.segments_met.contains(&head.segment) {
+                self.segments_met.insert(head.segment.clone());
+            }
             if remembered.segment == head.segment && remembered.number == head.number {
                 *met = true;
                 if remembered.hash != head.hash {
@@ -216,9 +293,24 @@ impl Verifier {
         }
     }
 
+    /// Adds a finding, or extends the last one if the line before has the same problem.
     fn find(&mut self, place: Option<Location>, what: What) {
+        if let (Some(place), Some(last)) = (&place, self.verdict.findings.last_mut())
+            && let Some(first) = &last.place
+            && first.file == place.file
+            && last.last_line.unwrap_or(first.line).saturating_add(1) == place.line
+            && matches!(what, What::Changed | What::NotByKey | What::OutOfOrder { .. })
+            && std::mem::discriminant(&what) == std::mem::discriminant(&last.what)
+        {
+            last.last_line = Some(place.line);
+            return;
+        }
+        self.list(Finding { place, last_line: None, what });
+    }
+
+    fn list(&mut self, finding: Finding) {
         if self.verdict.findings.len() < FINDINGS_MAX {
-            self.verdict.findings.push(Finding { place, what });
+            self.verdict.findings.push(finding);
         } else {
             self.verdict.further = self.verdict.further.saturating_add(1);
         }
@@ -229,12 +321,27 @@ impl Verdict {
     pub fn is_whole(&self) -> bool {
         self.findings.is_empty()
     }
+
+    /// Returns whether the check failed only because a file has no chain or a head is another
+    /// node's. The log is then neither shown to be intact nor shown to be altered.
+    pub fn is_inconclusive(&self) -> bool {
+        let is_mismatch = |what: &What| matches!(what, What::Unchained | What::OtherNode { .. });
+        !self.is_whole()
+            && self.further == 0
+            && self.findings.iter().all(|it| is_mismatch(&it.what))
+    }
 }
 
 impl fmt::Display for Finding {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match &self.place {
-            Some(Location { file, line }) => write!(f, "{file}:{line}: {}", self.what),
+            Some(Location { file, .. }) if self.what == What::Unchained => {
+                write!(f, "{file}: {}", self.what)
+            }
+            Some(Location { file, line }) => {
+                write!(f, "{file}:{line}: {}", self.what)?;
+                self.last_line.map_or(Ok(()), |last| write!(f, " (likewise up to line {last})"))
+            }
             None => write!(f, "at the end: {}", self.what),
         }
     }
@@ -257,6 +364,18 @@ impl fmt::Display for What {
             Self::Foreign => {
                 f.write_str("the line is not a record of the chain: it was inserted or damaged")
             }
+            Self::Unchained => f.write_str(
+                "the file has no hash chain: Vault or OpenBao wrote it, or it is not an audit log",
+            ),
+            Self::OtherNode { owner, writers } => write!(
+                f,
+                "the saved head belongs to node {owner:?}, but node {writers} wrote this log"
+            ),
+            Self::OtherSegment { head, writers } => write!(
+                f,
+                "record {head} is missing with its whole segment: the head was not read from node \
+                 {writers}, which wrote this log, or the log was truncated, or a file was left out"
+            ),
             Self::NotByKey => f.write_str("the record was not authenticated with this key"),
             Self::EndMissing { said, found } => write!(
                 f,
@@ -283,7 +402,10 @@ fn shown(head: Option<&Head>) -> String {
     head.map_or("nothing".into(), |head| format!("record {} of {}", head.number, head.segment))
 }
 
-/// What is listed; a log that is another's has one in each line.
+/// The number of nodes that a finding names as the log's writers.
+const WRITERS_MAX: usize = 16;
+
+/// The number of findings that are listed. Further ones are only counted.
 const FINDINGS_MAX: usize = 1000;
 
 #[cfg(test)]

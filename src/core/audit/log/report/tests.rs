@@ -151,3 +151,30 @@ fn the_table_has_no_control_characters() {
     let table = report(Filter::default(), &lines).table();
     assert!(table.iter().flatten().all(|cell| !cell.contains('\u{1b}')));
 }
+
+#[test]
+fn a_caller_is_shown_and_found_by_its_role() {
+    let with = |metadata: &str| {
+        let named = format!("\"approle\",\"metadata\":{metadata}");
+        entry("response", "1", "secret/data/a", "").replace("\"ann\"", &named)
+    };
+    let lines = [with("{\"role_name\":\"shop\"}"), with("{\"role\":\"web\"}"), with("null")];
+    let table = report(Filter::default(), &lines).table();
+    let callers: Vec<&str> = table.iter().map(|row| row[5].as_str()).collect();
+    assert_eq!(callers, ["Who", "approle (role shop)", "approle (role web)", "approle"]);
+    let filter = Filter { entity: Some("shop".into()), ..Filter::default() };
+    assert_eq!(report(filter, &lines).rows().len(), 1);
+}
+
+#[test]
+fn a_refused_mount_lookup_counts_as_an_attempt_on_the_secret() {
+    let lookup = "sys/internal/ui/mounts/secret/payroll";
+    let lines = [
+        entry("response", "1", lookup, ""),
+        entry("response", "2", lookup, ",\"error\":\"permission denied\""),
+    ];
+    let filter = Filter { path: Some("secret/payroll".into()), ..Filter::default() };
+    let mut report = report(filter, &lines);
+    let rows: Vec<_> = report.rows().iter().map(|row| (row.outcome, row.kind)).collect();
+    assert_eq!(rows, [(Outcome::Refused, Kind::Secret)]);
+}

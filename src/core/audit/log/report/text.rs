@@ -28,7 +28,7 @@ pub(super) fn cells(row: &Row) -> [String; 11] {
         row.kind.name().to_owned(),
         row.operation.clone(),
         format!("{}{}", row.namespace, row.path),
-        if row.who.is_empty() { "(no token)".into() } else { row.who.clone() },
+        row.caller(),
         row.entity.clone(),
         row.remote.clone(),
         row.policies.join(" "),

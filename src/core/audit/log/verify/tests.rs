@@ -19,7 +19,7 @@ impl Log {
     fn segment(&mut self, records: u64, torn: u64) {
         self.segment += 1;
         let mut chain = Chain::begin(ChainKey::of_salt(self.salt), [self.segment; 8]);
-        let link = Link { previous: self.head.clone(), torn, ..Link::default() };
+        let link = Link { previous: self.head.clone(), torn, node: "a".into(), ..Link::default() };
         let mut line = link.line("t", "", Style::Json);
         chain.seal(&mut line, Style::Json);
         self.lines.push(line);
@@ -133,8 +133,10 @@ fn whoever_computes_the_rest_anew_is_found_by_key_or_by_a_remembered_head() {
     forged.segment(4, 0);
     assert!(verify(&forged.lines, &[], &[]).is_whole());
     let by_key = told(&forged.lines, &[SALT], &[]);
-    assert_eq!(by_key.len(), forged.lines.len());
-    assert_eq!(by_key[0], "log:1: the record was not authenticated with this key");
+    assert_eq!(
+        by_key,
+        ["log:1: the record was not authenticated with this key (likewise up to line 9)"]
+    );
     let head = honest.head.clone().unwrap();
     let by_head = told(&forged.lines, &[], std::slice::from_ref(&head));
     assert_eq!(
@@ -184,13 +186,56 @@ fn a_device_that_was_enabled_again_has_another_key() {
     log.salt = b"second";
     log.segment(2, 0);
     assert!(verify(&log.lines, &[SALT, b"second"], &[]).is_whole());
-    assert_eq!(told(&log.lines, &[SALT], &[]).len(), 3);
+    assert_eq!(
+        told(&log.lines, &[SALT], &[]),
+        ["log:4: the record was not authenticated with this key (likewise up to line 6)"]
+    );
 }
 
 #[test]
 fn findings_are_bounded() {
-    let lines = vec!["x".to_owned(); 3000];
+    let mut log = Log::new();
+    log.segment(2999, 0);
+    let lines: Vec<String> = log.lines.into_iter().flat_map(|line| [line, "x".into()]).collect();
     let verdict = verify(&lines, &[], &[]);
     assert_eq!(verdict.findings.len(), FINDINGS_MAX);
     assert_eq!(verdict.further, 2000);
+}
+
+#[test]
+fn lines_without_a_chain_are_reported_once() {
+    let mut lines = vec!["{\"type\":\"request\"}".to_owned(); 3000];
+    let verdict = verify(&lines, &[], &[]);
+    assert!(verdict.is_inconclusive());
+    assert_eq!(
+        told(&lines, &[], &[]),
+        ["log: the file has no hash chain: Vault or OpenBao wrote it, or it is not an audit log"]
+    );
+    lines.extend(log().lines);
+    let verdict = verify(&lines, &[], &[]);
+    assert!(!verdict.is_inconclusive());
+    let found: Vec<_> = verdict.findings.iter().map(|it| (&it.what, it.last_line)).collect();
+    assert_eq!(found, [(&What::Foreign, Some(3000))]);
+}
+
+#[test]
+fn the_head_of_another_node_is_told_from_a_truncation() {
+    let log = log();
+    let head = log.head.clone().unwrap();
+    for (owner, is_inconclusive, text) in [
+        (Some("b"), true, "belongs to node \"b\", but node \"a\" wrote this log"),
+        (Some("a"), false, "is missing: the log was truncated"),
+        (None, false, "the head was not read from node \"a\""),
+    ] {
+        let mut verifier = Verifier::new(Vec::new(), vec![head.clone()]);
+        if let Some(owner) = owner {
+            verifier.attribute(&head, owner);
+        }
+        for (line, number) in log.lines[..5].iter().zip(1..) {
+            verifier.line("log", number, line.as_bytes());
+        }
+        let verdict = verifier.end();
+        assert_eq!(verdict.is_inconclusive(), is_inconclusive, "{owner:?}");
+        assert!(verdict.findings[0].to_string().contains(text), "{:?}", verdict.findings);
+    }
 }
