@@ -30,6 +30,13 @@ pub(super) struct Args {
 pub(super) async fn run(session: &mut Session<'_, '_>, args: &Args) -> Result<(), Failure> {
     session.refuse_raw()?;
     let mut data = page(session, args, "").await?;
+    // The holders of such a path are not those of the secret, so they are not shown at all.
+    if let Some(Value::String(meant)) = data.get("suggested_path") {
+        return Err(Failure::local(format!(
+            "No request reaches a secret at this path of a KV version 2 mount. Did you mean {}?",
+            printable(meant)
+        )));
+    }
     while let Some(Value::String(after)) = data.remove("next") {
         let mut more = page(session, args, &after).await?;
         for list in LISTS.into_iter().chain([BLOCKED]) {
@@ -40,11 +47,6 @@ pub(super) async fn run(session: &mut Session<'_, '_>, args: &Args) -> Result<()
             }
         }
         data.extend(more.remove_entry("next"));
-    }
-    if let Some(Value::String(meant)) = data.get("suggested_path") {
-        session.io.warn(&format!(
-            "No request reaches a secret at this path of a KV version 2 mount. Did you mean {meant}?"
-        ));
     }
     if session.global.field.is_some() || session.format != Format::Table {
         return session.print_map(&data, &[]);

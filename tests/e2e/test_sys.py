@@ -138,7 +138,10 @@ class Explain(DevCase):
         self.assertRegex(table, r"(?s)Refused.*bob.*the entity is disabled.*Not covered")
         answer = self.cli.json("who-can", "secret/data/pay")
         self.assertEqual([entity["name"] for entity in answer["entities"]], ["ann"])
-        self.assertIn("secret/data/pay?", self.cli.ok("who-can", "secret/pay").err)
+        for form in ("table", "json"):
+            ran = self.cli.run("who-can", f"-format={form}", "secret/pay")
+            self.assertEqual((ran.status, ran.out), (1, ""))
+            self.assertIn("secret/data/pay?", ran.err)
 
     def test_policies_are_tested_without_a_server(self):
         folder = pathlib.Path(self.folder)

@@ -85,7 +85,7 @@ export function WhoCan(): VNode {
             answer && (
               <>
                 <Suggestion path={answer.suggested_path} onUse={(meant) => ask({ operation, path: meant })} />
-                <Holders answer={answer} onShowAll={() => setWhole(true)} />
+                {!answer.suggested_path && <Holders answer={answer} onShowAll={() => setWhole(true)} />}
               </>
             )
           }
