@@ -27,6 +27,28 @@ impl Error {
 
 impl From<strongroom_client::Error> for Error {
     fn from(error: strongroom_client::Error) -> Self {
-        Self(error.to_string().split_whitespace().collect::<Vec<_>>().join(" "))
+        let text = error.to_string().split_whitespace().collect::<Vec<_>>().join(" ");
+        let advice = TLS_ADVICE.iter().find(|(cause, _)| text.contains(cause));
+        Self(match advice {
+            Some((_, advice)) => format!("{text}: {advice}"),
+            None => text,
+        })
     }
 }
+
+/// The causes of a failed handshake that a setting resolves, each with that setting.
+const TLS_ADVICE: [(&str, &str); 4] = [
+    ("UnknownIssuer", CA_ADVICE),
+    ("CaUsedAsEndEntity", CA_ADVICE),
+    ("not valid for name", NAME_ADVICE),
+    ("NotValidForName", NAME_ADVICE),
+];
+
+const CA_ADVICE: &str = "set `ca_cert` in the `vault` block to the CA that signed the server's \
+                         certificate, or set VAULT_CACERT, which overrides it";
+
+const NAME_ADVICE: &str =
+    "use the certificate's host name in the address, or set `tls_server_name` in the `vault` block";
+
+#[cfg(test)]
+mod tests;

@@ -59,6 +59,21 @@ impl Failure {
         self
     }
 
+    /// Rewrites the hints for a migration's source, which has flags of its own. Commands are left
+    /// out, because they would reach the new cluster.
+    #[must_use]
+    pub(crate) fn at_source(mut self) -> Self {
+        let rewrite = |hint| match hint {
+            Hint::Text(text) => Some(Hint::Text(
+                SOURCE_FLAGS.iter().fold(text, |text, (own, source)| text.replace(own, source)),
+            )),
+            Hint::Command { command, .. } => matches!(command.as_str(), "login" | "token lookup")
+                .then(|| Hint::Text("give a token for the source with -source-token-file".into())),
+        };
+        self.hints = self.hints.into_iter().filter_map(rewrite).collect();
+        self
+    }
+
     #[must_use]
     pub(crate) fn exit(mut self, exit: u8) -> Self {
         self.exit = exit;
@@ -104,6 +119,9 @@ fn hints(error: &client::Error) -> Vec<Hint> {
         }
         client::Error::Api(error) => match error.status {
             503 if error.says("sealed") => command("operator unseal", "submits an unseal key"),
+            400 if error.says("use the snapshot-force") => {
+                text("add -force to restore a converted snapshot, or one from another cluster")
+            }
             400 | 501 | 503 if error.says("not initialized") => command(
                 "operator init",
                 "initializes the server and creates its unseal keys and root token",
@@ -163,6 +181,15 @@ fn path_of(url: &str) -> &str {
     let path = url.split_once("/v1/").map_or(url, |(_, path)| path);
     path.split('?').next().unwrap_or(path)
 }
+
+/// The settings that hints name, each with its counterpart for a migration's source.
+const SOURCE_FLAGS: [(&str, &str); 5] = [
+    ("-ca-cert or VAULT_CACERT", "-source-ca-cert"),
+    ("-tls-server-name", "-source-tls-server-name"),
+    ("-address or VAULT_ADDR", "-source"),
+    ("VAULT_ADDR or -address", "-source"),
+    ("VAULT_ADDR", "-source"),
+];
 
 pub(crate) const LOCAL: u8 = 1;
 pub(crate) const REMOTE: u8 = 2;

@@ -14,7 +14,8 @@ use super::check::Check;
 use super::describe;
 
 /// `server_pid` is the process of a server that has the directory open.
-pub(super) fn run_checks(path: &Path, server_pid: Option<u32>) -> Vec<Check> {
+pub(super) fn run_checks(raft: &RaftStorage, server_pid: Option<u32>) -> Vec<Check> {
+    let path = raft.path.as_path();
     if let Err(error) = preflight::check_layout(path) {
         return vec![Check::fail("Check Data Folder Contents", &error.to_string(), ADVICE)];
     }
@@ -22,7 +23,7 @@ pub(super) fn run_checks(path: &Path, server_pid: Option<u32>) -> Vec<Check> {
     match preflight::check_identity(path) {
         Err(error) => parts.push(Check::fail("Check Node", &error.to_string(), ADVICE)),
         Ok(identity) => {
-            parts.push(node(identity.as_ref()));
+            parts.push(node(identity.as_ref(), raft.node_id.as_deref()));
             parts.extend(log_and_state(path, identity.as_ref(), server_pid));
         }
     }
@@ -98,12 +99,13 @@ fn peers_file(path: &Path) -> Check {
     }
 }
 
-fn node(identity: Option<&Identity>) -> Check {
+fn node(identity: Option<&Identity>, node_id: Option<&str>) -> Check {
+    let name = |id: u64| node_id.map_or_else(|| format!("node-{id:016x}"), str::to_owned);
     let text = match identity.map(|identity| (identity.id(), identity.issued())) {
         None => "The data directory does not belong to a node yet.".to_owned(),
-        Some((id, None)) => format!("Node node-{id:016x}, which has not joined a cluster."),
+        Some((id, None)) => format!("Node {}, which has not joined a cluster.", name(id)),
         Some((id, Some(issued))) => {
-            format!("Node node-{id:016x} of cluster {}.", issued.name.cluster)
+            format!("Node {} of cluster {}.", name(id), issued.name.cluster)
         }
     };
     Check::ok("Check Node", &text)

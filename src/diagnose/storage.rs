@@ -44,7 +44,7 @@ pub(super) fn run_checks(config: &Config, server_pid: Option<u32>) -> Check {
     parts.extend(disk::run_checks(near));
     if path.is_dir() {
         parts.push(in_use(server_pid));
-        parts.extend(data::run_checks(path, server_pid));
+        parts.extend(data::run_checks(raft, server_pid));
         parts.push(super::clock::run_checks(path, server_pid));
     }
     parts.push(data::address_space(raft));

@@ -151,7 +151,7 @@ fn a_folder_with_data_is_read_while_its_server_runs_and_after_and_nothing_change
     let expected = format!("Process {} has the data directory open.", server.id());
     assert_eq!(server_is, expected.as_str());
     let node = found(&tree, "Check Node");
-    assert!(node["message"].as_str().unwrap().contains(" of cluster "), "{node}");
+    assert!(node["message"].as_str().unwrap().starts_with("Node a of cluster "), "{node}");
     let log = found(&tree, "Check Log");
     assert_eq!(log["status"], "ok", "{log}");
     assert!(log["message"].as_str().unwrap().contains("Last entry: index "), "{log}");

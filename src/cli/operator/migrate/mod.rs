@@ -81,7 +81,8 @@ pub struct SourceArgs {
     /// -snapshot the storage is read, so the source must be stopped.
     #[arg(long, value_name = "PATH")]
     pub config: Option<PathBuf>,
-    /// A file with the source's unseal keys, one on each line. By default, they are prompted for.
+    /// A file with the source's unseal keys, one on each line, or with the output of its `operator
+    /// init`. By default, they are prompted for.
     #[arg(long, value_name = "PATH")]
     pub unseal_keys_file: Option<PathBuf>,
     /// A file with the source's root key, for an auto-unsealed source whose key service cannot be

@@ -57,7 +57,7 @@ pub(crate) async fn run(session: &mut Session<'_, '_>, args: &Args) -> Result<()
     session.refuse_raw()?;
     let new = session.global.client(session.env)?;
     let is_root = new.config().namespace.is_none();
-    let servers = Servers::new(source(session, args)?, new);
+    let servers = Servers::new(source(session, args).map_err(Failure::at_source)?, new);
     check_servers(session, &servers).await?;
     let mut waiting: Vec<Task> = Task::all("", checks::NAMESPACE).collect();
     waiting.extend(Task::all("", if is_root { checks::ROOT } else { &[] }));
@@ -100,7 +100,7 @@ fn source(session: &Session<'_, '_>, args: &Args) -> Result<Client, Failure> {
 
 /// Refuses a comparison that would prove nothing, or that would use up its token.
 async fn check_servers(session: &mut Session<'_, '_>, servers: &Servers) -> Result<(), Failure> {
-    let old = examine(&servers.source, "the source").await?;
+    let old = examine(&servers.source, "the source").await.map_err(Failure::at_source)?;
     let new = examine(&servers.new, "the new cluster").await?;
     if old.get("cluster_id") == new.get("cluster_id") {
         return Err(Failure::local(
