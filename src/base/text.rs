@@ -17,12 +17,22 @@ pub fn hex(bytes: &[u8]) -> String {
 
 /// Appends what [`hex`] makes.
 pub fn push_hex(text: &mut String, bytes: &[u8]) {
-    // As bytes, and without a branch: so the compiler takes many at once. Audit writes one hash for each text.
-    let digit = |half: u8| half + b'0' + u8::from(half > 9) * (b'a' - b'0' - 10);
     let mut all = std::mem::take(text).into_bytes();
-    all.extend(bytes.iter().flat_map(|byte| [digit(byte >> 4), digit(byte & 0xf)]));
+    extend_hex(&mut all, bytes);
     // Digits after a text are a text.
     *text = String::from_utf8(all).unwrap_or_default();
+}
+
+/// Works like [`push_hex`] for a text that is held as bytes.
+#[inline]
+pub fn extend_hex(text: &mut Vec<u8>, bytes: &[u8]) {
+    // Without a branch, the compiler takes many bytes at once. Audit writes one hash for each text.
+    let digit = |half: u8| half + b'0' + u8::from(half > 9) * (b'a' - b'0' - 10);
+    let start = text.len();
+    text.resize(start + bytes.len() * 2, 0);
+    for (pair, byte) in text.split_at_mut(start).1.as_chunks_mut().0.iter_mut().zip(bytes) {
+        *pair = [digit(byte >> 4), digit(byte & 0xf)];
+    }
 }
 
 /// Bytes of an even number of digits, at least two, in upper or lower case; `None` where the text

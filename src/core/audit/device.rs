@@ -222,18 +222,16 @@ impl Device {
         let writing =
             Writing { hasher: &self.hasher, shape: &self.options.shape, headers: &headers };
         let time = rfc3339_of_nanoseconds(self.clock.nanoseconds());
-        let entry = writing.entry(record, &time);
         let failed = |error: &dyn std::error::Error| Unwritable::Write(error.to_string());
+        let mut line = Vec::with_capacity(LINE_BYTES);
+        line.extend_from_slice(prefix.as_bytes());
+        writing.write(&mut line, record, &time).map_err(|error| failed(&error))?;
+        let line = String::from_utf8(line).map_err(|error| failed(&error))?;
         match style {
-            Style::Json => {
-                let mut line = Vec::with_capacity(LINE_BYTES);
-                line.extend_from_slice(prefix.as_bytes());
-                serde_json::to_writer(&mut line, &entry).map_err(|error| failed(&error))?;
-                String::from_utf8(line).map_err(|error| failed(&error))
-            }
+            Style::Json => Ok(line),
             Style::Jsonx => {
-                let entry = serde_json::to_value(&entry).map_err(|error| failed(&error))?;
-                Ok(format!("{prefix}{}", jsonx::document(&entry)))
+                let document = jsonx::document(line.split_at(prefix.len()).1);
+                Ok(format!("{prefix}{}", document.map_err(|error| failed(&error))?))
             }
         }
     }

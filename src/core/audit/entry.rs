@@ -9,18 +9,18 @@ use std::collections::BTreeMap;
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
-use serde::ser::{Error as _, SerializeMap};
-use serde::{Serialize, Serializer};
 use serde_json::{Map, Value, json};
 use strongroom_base::crypto::sha256;
 use strongroom_sdk::mount::{MountEntry, Table};
+use strongroom_sdk::request::json::{write_object, write_text};
 use strongroom_sdk::request::wire::{Malformed, parse};
 use strongroom_sdk::request::{
     Auth, Body, Caller, Error, MFA_HEADER, Params, Reply, Request, WrapInfo,
 };
 use x509_parser::prelude::{FromDer as _, X509Certificate};
 
-use super::hash::{Hashed, Hasher};
+use super::hash::Hasher;
+use super::object::{Object, write_array};
 use super::options::Shape;
 use super::scalars::Scalars;
 use super::{PolicyResults, Record, Side};
@@ -36,112 +36,129 @@ pub(super) struct Writing<'w> {
 }
 
 /// One record, as one device writes it.
-pub(super) struct Entry<'e> {
+struct Entry<'e> {
     writing: &'e Writing<'e>,
     record: &'e Record<'e>,
-    time: &'e str,
-    /// The caller's, as they are shown; each stands in two places.
-    token: Option<String>,
-    accessor: Option<String>,
+    /// The caller's token and accessor as JSON strings. Each stands in two places.
+    token: Option<Vec<u8>>,
+    accessor: Option<Vec<u8>>,
     /// See [`is_excessive`].
     elides_data: bool,
 }
 
-/// An object within an entry.
-struct Object<'e>(&'e Entry<'e>, Part<'e>);
-
-#[derive(Clone, Copy)]
-enum Part<'e> {
-    Caller(&'e Caller),
-    /// A token that was just made or renewed.
-    NewAuth(&'e Auth),
-    Request,
-    Response,
-}
-
 impl Writing<'_> {
-    /// `time`: RFC 3339.
-    pub(super) fn entry<'e>(&'e self, record: &'e Record<'e>, time: &'e str) -> Entry<'e> {
-        let token = record.request.token.as_ref().map(|token| self.secret(token.expose()));
+    /// Appends a record as a JSON object. `time` is in RFC 3339.
+    ///
+    /// # Errors
+    /// Fails if the reply's data is not a JSON object.
+    pub(super) fn write(
+        &self,
+        line: &mut Vec<u8>,
+        record: &Record<'_>,
+        time: &str,
+    ) -> Result<(), Malformed> {
+        let shown = |write: fn(&Self, &mut Vec<u8>, &str), text: &str| {
+            let mut json = Vec::with_capacity(HASHED_BYTES);
+            write(self, &mut json, text);
+            json
+        };
+        let token = record.request.token.as_ref().map(|token| shown(Self::secret, token.expose()));
         let caller = record.caller.filter(|caller| !caller.accessor.is_empty());
-        let accessor = caller.map(|caller| self.accessor(&caller.accessor));
-        Entry { writing: self, record, time, token, accessor, elides_data: is_excessive(record) }
+        let accessor = caller.map(|caller| shown(Self::accessor, &caller.accessor));
+        let entry =
+            Entry { writing: self, record, token, accessor, elides_data: is_excessive(record) };
+        Object::write(line, |members| entry.members(time, members))
     }
 
-    fn request_headers(&self, sent: &BTreeMap<String, Vec<String>>) -> BTreeMap<&str, Vec<String>> {
-        let logged = self.headers.iter().filter_map(|(name, hashed)| {
-            // A passcode may still be valid when its request is logged.
-            let hashed = *hashed || name == MFA_HEADER;
-            let shown = |value: &String| if hashed { self.secret(value) } else { value.clone() };
-            Some((name.as_str(), sent.get(name)?.iter().map(shown).collect()))
-        });
-        logged.collect()
-    }
-
-    fn wrap_info(&self, wrap: &WrapInfo) -> Value {
-        let mut info = Map::new();
-        info.insert("ttl".into(), wrap.ttl.as_secs().into());
-        info.insert("token".into(), self.secret(&wrap.token).into());
-        info.insert("accessor".into(), self.accessor(&wrap.accessor).into());
-        info.insert("creation_time".into(), wrap.creation_time.rfc3339().into());
-        info.insert("creation_path".into(), wrap.creation_path.as_str().into());
-        if let Some(accessor) = &wrap.wrapped_accessor {
-            info.insert("wrapped_accessor".into(), self.accessor(accessor).into());
+    fn request_headers(&self, sent: &BTreeMap<String, Vec<String>>, request: &mut Object<'_>) {
+        if !self.headers.keys().any(|name| sent.contains_key(name)) {
+            return;
         }
-        Value::Object(info)
-    }
-
-    fn data<'d>(
-        &'d self,
-        data: &'d Map<String, Value>,
-        clear: &'d [String],
-        scalars: Scalars,
-    ) -> Data<'d> {
-        if self.shape.log_raw {
-            Data::Raw(data)
-        } else {
-            Data::Hashed(self.hasher.hash_all(data, clear, scalars))
-        }
-    }
-
-    fn secret(&self, text: &str) -> String {
-        if self.shape.log_raw { text.into() } else { self.hasher.hash(text) }
-    }
-
-    fn accessor(&self, text: &str) -> String {
-        if self.shape.hmac_accessor { self.secret(text) } else { text.into() }
-    }
-}
-
-#[derive(Serialize)]
-#[serde(untagged)]
-enum Data<'d> {
-    Hashed(Hashed<'d>),
-    Raw(&'d Map<String, Value>),
-}
-
-impl Serialize for Entry<'_> {
-    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
-        let record = self.record;
-        let mut entry = serializer.serialize_map(None)?;
-        entry.serialize_entry("time", self.time)?;
-        entry.serialize_entry("type", record.side.name())?;
-        entry.serialize_key("auth")?;
-        match (record.caller, &record.side) {
-            (Some(caller), _) => entry.serialize_value(&Object(self, Part::Caller(caller)))?,
-            // Whoever logged in is known by the answer alone.
-            (None, Side::Response(Ok(Reply { auth: Some(auth), .. }))) => {
-                entry.serialize_value(&Object(self, Part::NewAuth(auth)))?;
+        request.object("headers", |headers| {
+            for (name, hashed) in self.headers {
+                let Some(values) = sent.get(name) else { continue };
+                // A passcode may still be valid when its request is logged.
+                let hashed = *hashed || name == MFA_HEADER;
+                write_array(headers.escaped_member(name), values, |line, value| {
+                    if hashed { self.secret(line, value) } else { write_text(line, value) }
+                });
             }
-            (None, _) => entry.serialize_value(&json!({ "token_type": "default" }))?,
+        });
+    }
+
+    fn wrap_info(&self, wrap: &WrapInfo, info: &mut Object<'_>) {
+        info.value("ttl", &wrap.ttl.as_secs());
+        self.secret(info.member("token"), &wrap.token);
+        self.accessor(info.member("accessor"), &wrap.accessor);
+        info.text("creation_time", &wrap.creation_time.rfc3339());
+        info.text("creation_path", &wrap.creation_path);
+        if let Some(accessor) = &wrap.wrapped_accessor {
+            self.accessor(info.member("wrapped_accessor"), accessor);
         }
-        entry.serialize_entry("request", &Object(self, Part::Request))?;
+    }
+
+    /// Describes a token that was just created or renewed.
+    fn new_auth(&self, new: &Auth, auth: &mut Object<'_>) {
+        if !new.client_token.is_empty() {
+            self.secret(auth.member("client_token"), &new.client_token);
+        }
+        if !new.accessor.is_empty() {
+            self.accessor(auth.member("accessor"), &new.accessor);
+        }
+        auth.text_unless_empty("display_name", &new.display_name);
+        auth.value("policies", &new.policies);
+        auth.value("token_policies", &new.token_policies);
+        if !new.identity_policies.is_empty() {
+            auth.value("identity_policies", &new.identity_policies);
+        }
+        if !new.metadata.is_empty() {
+            auth.value("metadata", &new.metadata);
+        }
+        if new.num_uses > 0 {
+            auth.value("num_uses", &new.num_uses);
+        }
+        auth.text_unless_empty("entity_id", &new.entity_id);
+        auth.value("token_type", &new.token_type);
+        if !new.ttl.is_zero() {
+            auth.value("token_ttl", &new.ttl.as_secs());
+        }
+    }
+
+    fn data(&self, line: &mut Vec<u8>, data: &Params, clear: &[String], scalars: Scalars) {
+        if self.shape.log_raw {
+            write_object(line, data);
+        } else {
+            self.hasher.write_all(line, data, clear, scalars);
+        }
+    }
+
+    fn secret(&self, line: &mut Vec<u8>, text: &str) {
+        if self.shape.log_raw { write_text(line, text) } else { self.hasher.write_hash(line, text) }
+    }
+
+    fn accessor(&self, line: &mut Vec<u8>, text: &str) {
+        if self.shape.hmac_accessor { self.secret(line, text) } else { write_text(line, text) }
+    }
+}
+
+impl Entry<'_> {
+    fn members(&self, time: &str, entry: &mut Object<'_>) -> Result<(), Malformed> {
+        let record = self.record;
+        entry.text("time", time);
+        entry.text("type", record.side.name());
+        entry.object("auth", |auth| match (record.caller, &record.side) {
+            (Some(caller), _) => self.caller(caller, auth),
+            // Whoever logged in is known by the answer alone.
+            (None, Side::Response(Ok(Reply { auth: Some(new), .. }))) => {
+                self.writing.new_auth(new, auth);
+            }
+            (None, _) => auth.text("token_type", "default"),
+        });
+        entry.object("request", |request| self.request(request));
         match record.side {
             Side::Request(_) => {}
-            Side::Access(paths) => entry.serialize_entry("paths", paths)?,
-            Side::Response(_) => {
-                entry.serialize_entry("response", &Object(self, Part::Response))?
-            }
+            Side::Access(paths) => entry.value("paths", paths),
+            Side::Response(_) => entry.object("response", |response| self.response(response))?,
         }
         let error = match &record.side {
             Side::Request(refusal) => refusal.and_then(|error| told(error, record)),
@@ -149,195 +166,134 @@ impl Serialize for Entry<'_> {
             Side::Access(_) | Side::Response(Ok(_)) => None,
         };
         if let Some(error) = error {
-            entry.serialize_entry("error", &error)?;
+            entry.text("error", &error);
         }
         if let Some(from) = &record.request.forwarded_from {
-            entry.serialize_entry("forwarded_from", from)?;
+            entry.text("forwarded_from", from);
         }
-        entry.end()
+        Ok(())
     }
-}
 
-impl Serialize for Object<'_> {
-    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
-        let Self(entry, part) = *self;
-        let mut object = serializer.serialize_map(None)?;
-        match part {
-            Part::Caller(caller) => entry.caller(caller, &mut object)?,
-            Part::NewAuth(new) => entry.new_auth(new, &mut object)?,
-            Part::Request => entry.request(&mut object)?,
-            Part::Response => entry.response(&mut object)?,
-        }
-        object.end()
-    }
-}
-
-impl Entry<'_> {
-    fn caller<M: SerializeMap>(&self, caller: &Caller, auth: &mut M) -> Result<(), M::Error> {
+    fn caller(&self, caller: &Caller, auth: &mut Object<'_>) {
         if let Some(token) = &self.token {
-            auth.serialize_entry("client_token", token)?;
+            auth.member("client_token").extend_from_slice(token);
         }
         if let Some(accessor) = &self.accessor {
-            auth.serialize_entry("accessor", accessor)?;
+            auth.member("accessor").extend_from_slice(accessor);
         }
-        if !caller.display_name.is_empty() {
-            auth.serialize_entry("display_name", &caller.display_name)?;
-        }
-        auth.serialize_entry("policies", &caller.policies)?;
+        auth.text_unless_empty("display_name", &caller.display_name);
+        auth.value("policies", &caller.policies);
         let facts = &caller.facts;
-        auth.serialize_entry("token_policies", &facts.policies)?;
+        auth.value("token_policies", &facts.policies);
         let of_identity: Vec<&String> =
             caller.policies.iter().filter(|policy| !facts.policies.contains(policy)).collect();
         if !of_identity.is_empty() {
-            auth.serialize_entry("identity_policies", &of_identity)?;
+            auth.value("identity_policies", &of_identity);
         }
         if !caller.elsewhere.is_empty() {
             let of = caller.elsewhere.iter();
             let of = of.map(|of| (of.namespace_id.clone(), json!(of.policies)));
-            auth.serialize_entry("external_namespace_policies", &Map::from_iter(of))?;
+            auth.value("external_namespace_policies", &Map::from_iter(of));
         }
         if let Some(results) = self.record.policies {
-            auth.serialize_entry("policy_results", &policy_results(results, caller))?;
+            auth.object("policy_results", |shown| policy_results(results, caller, shown));
         }
         if !facts.metadata.is_empty() {
-            auth.serialize_entry("metadata", &facts.metadata)?;
+            auth.value("metadata", &facts.metadata);
         }
-        if !caller.entity_id.is_empty() {
-            auth.serialize_entry("entity_id", &caller.entity_id)?;
-        }
+        auth.text_unless_empty("entity_id", &caller.entity_id);
         if facts.remaining_uses > 0 {
-            auth.serialize_entry("remaining_uses", &facts.remaining_uses)?;
+            auth.value("remaining_uses", &facts.remaining_uses);
         }
-        auth.serialize_entry("token_type", &caller.token_type)?;
+        auth.value("token_type", &caller.token_type);
         if facts.ttl > 0 {
-            auth.serialize_entry("token_ttl", &facts.ttl)?;
+            auth.value("token_ttl", &facts.ttl);
         }
-        auth.serialize_entry("token_issue_time", &facts.issued.rfc3339_seconds())
+        auth.text("token_issue_time", &facts.issued.rfc3339_seconds());
     }
 
-    fn new_auth<M: SerializeMap>(&self, new: &Auth, auth: &mut M) -> Result<(), M::Error> {
-        if !new.client_token.is_empty() {
-            auth.serialize_entry("client_token", &self.writing.secret(&new.client_token))?;
-        }
-        if !new.accessor.is_empty() {
-            auth.serialize_entry("accessor", &self.writing.accessor(&new.accessor))?;
-        }
-        if !new.display_name.is_empty() {
-            auth.serialize_entry("display_name", &new.display_name)?;
-        }
-        auth.serialize_entry("policies", &new.policies)?;
-        auth.serialize_entry("token_policies", &new.token_policies)?;
-        if !new.identity_policies.is_empty() {
-            auth.serialize_entry("identity_policies", &new.identity_policies)?;
-        }
-        if !new.metadata.is_empty() {
-            auth.serialize_entry("metadata", &new.metadata)?;
-        }
-        if new.num_uses > 0 {
-            auth.serialize_entry("num_uses", &new.num_uses)?;
-        }
-        if !new.entity_id.is_empty() {
-            auth.serialize_entry("entity_id", &new.entity_id)?;
-        }
-        auth.serialize_entry("token_type", &new.token_type)?;
-        if !new.ttl.is_zero() {
-            auth.serialize_entry("token_ttl", &new.ttl.as_secs())?;
-        }
-        Ok(())
-    }
-
-    fn request<M: SerializeMap>(&self, request: &mut M) -> Result<(), M::Error> {
+    fn request(&self, request: &mut Object<'_>) {
         let (record, asked) = (self.record, self.record.request);
-        request.serialize_entry("id", &asked.id)?;
+        request.text("id", &asked.id);
         if let Some(caller) = record.caller {
-            request.serialize_entry("client_id", &client_id(caller))?;
+            request.text("client_id", &client_id(caller));
         }
-        request.serialize_entry("operation", record.operation.name())?;
+        request.text("operation", record.operation.name());
         if let Some(mount) = record.mount {
-            mount_members(mount, "mount_running_version", request)?;
+            mount_members(mount, "mount_running_version", request);
         }
         if let Some(token) = &self.token {
-            request.serialize_entry("client_token", token)?;
+            request.member("client_token").extend_from_slice(token);
         }
         if let Some(accessor) = &self.accessor {
-            request.serialize_entry("client_token_accessor", accessor)?;
+            request.member("client_token_accessor").extend_from_slice(accessor);
         }
-        request.serialize_entry("namespace", &namespace(asked))?;
-        request.serialize_entry("path", &asked.path)?;
+        request.object("namespace", |shown| namespace(asked, shown));
+        request.text("path", &asked.path);
         if self.elides_data {
-            request.serialize_entry("data_elided", &true)?;
+            request.value("data_elided", &true);
         } else if !asked.params.is_empty() && !matches!(record.side, Side::Access(_)) {
             let clear =
                 record.mount.map(|mount| mount.config.audit_non_hmac_request_keys.as_slice());
-            let data = self.writing.data(
-                &asked.params,
-                clear.unwrap_or_default(),
-                Scalars::of_request(record),
-            );
-            request.serialize_entry("data", &data)?;
+            let (clear, scalars) = (clear.unwrap_or_default(), Scalars::of_request(record));
+            self.writing.data(request.member("data"), &asked.params, clear, scalars);
         }
         if let Some(remote) = asked.remote {
-            request.serialize_entry("remote_address", &remote.ip().to_string())?;
-            request.serialize_entry("remote_port", &remote.port())?;
+            request.value("remote_address", &remote.ip());
+            request.value("remote_port", &remote.port());
         }
         if let Some(ttl) = asked.wrap_ttl.filter(|ttl| !ttl.is_zero()) {
-            request.serialize_entry("wrap_ttl", &ttl.as_secs())?;
+            request.value("wrap_ttl", &ttl.as_secs());
         }
-        let headers = self.writing.request_headers(&asked.headers);
-        if !headers.is_empty() {
-            request.serialize_entry("headers", &headers)?;
-        }
+        self.writing.request_headers(&asked.headers, request);
         if record.is_repeated {
-            request.serialize_entry("repeated", &true)?;
+            request.value("repeated", &true);
         }
         let serial = asked.client_certificates.first().and_then(|der| serial_number(der));
         if let Some(serial) = serial {
-            request.serialize_entry("client_certificate_serial_number", &serial)?;
+            request.text("client_certificate_serial_number", &serial);
         }
-        Ok(())
     }
 
-    fn response<M: SerializeMap>(&self, response: &mut M) -> Result<(), M::Error> {
-        let record = self.record;
+    fn response(&self, response: &mut Object<'_>) -> Result<(), Malformed> {
+        let (record, writing) = (self.record, self.writing);
         let reply = match &record.side {
             Side::Response(Ok(reply)) => Some(*reply),
             Side::Response(Err(Error::NotFoundWith(reply))) => Some(reply.as_ref()),
             _ => None,
         };
-        if let Some(auth) = reply.and_then(|reply| reply.auth.as_ref()) {
-            response.serialize_entry("auth", &Object(self, Part::NewAuth(auth)))?;
+        if let Some(new) = reply.and_then(|reply| reply.auth.as_ref()) {
+            response.object("auth", |auth| writing.new_auth(new, auth));
         }
         if let Some(mount) = record.mount {
-            mount_members(mount, "mount_running_plugin_version", response)?;
+            mount_members(mount, "mount_running_plugin_version", response);
         }
         let Some(reply) = reply else {
             if let Side::Response(Err(error)) = &record.side
                 && let Some(text) = hidden(error)
             {
-                let data = json!({ "error": self.writing.secret(&text) });
-                response.serialize_entry("data", &data)?;
+                response.object("data", |data| writing.secret(data.member("error"), &text));
             }
             return Ok(());
         };
         if let Some(lease) = reply.lease.as_ref().filter(|lease| !lease.id.is_empty()) {
-            response.serialize_entry("secret", &json!({ "lease_id": lease.id }))?;
+            response.object("secret", |secret| secret.text("lease_id", &lease.id));
         }
-        if let Some(data) = self.reply_data(reply).map_err(M::Error::custom)? {
+        if let Some(data) = self.reply_data(reply)? {
             let clear =
                 record.mount.map(|mount| mount.config.audit_non_hmac_response_keys.as_slice());
             let mut clear = Cow::from(clear.unwrap_or_default());
             if matches!(reply.body, Body::Raw(_)) {
                 clear.to_mut().push("http_content_type".to_owned());
             }
-            let scalars = Scalars::of_response(record);
-            response.serialize_entry("data", &self.writing.data(&data, &clear, scalars))?;
+            writing.data(response.member("data"), &data, &clear, Scalars::of_response(record));
         }
         // They name the parameters that were not known.
         if !reply.warnings.is_empty() && !self.elides_data {
-            response.serialize_entry("warnings", &reply.warnings)?;
+            response.value("warnings", &reply.warnings);
         }
         if let Some(wrap) = &reply.wrap_info {
-            response.serialize_entry("wrap_info", &self.writing.wrap_info(wrap))?;
+            response.object("wrap_info", |info| writing.wrap_info(wrap, info));
         }
         Ok(())
     }
@@ -404,70 +360,47 @@ fn counted(data: &Map<String, Value>) -> Map<String, Value> {
     data.iter().map(count).collect()
 }
 
-fn mount_members<M: SerializeMap>(
-    mount: &MountEntry,
-    version: &str,
-    members: &mut M,
-) -> Result<(), M::Error> {
+fn mount_members(mount: &MountEntry, version: &'static str, members: &mut Object<'_>) {
     let class = match mount.table {
         Table::Auth => "auth",
         Table::Secret => "secret",
     };
-    members.serialize_entry("mount_point", &mount.api_path())?;
-    members.serialize_entry("mount_type", &mount.kind)?;
-    members.serialize_entry("mount_accessor", &mount.accessor)?;
-    members.serialize_entry(version, RUNNING_VERSION)?;
-    members.serialize_entry("mount_class", class)
+    members.text("mount_point", &mount.api_path());
+    members.text("mount_type", &mount.kind);
+    members.text("mount_accessor", &mount.accessor);
+    members.text(version, RUNNING_VERSION);
+    members.text("mount_class", class);
 }
 
-#[derive(Serialize)]
-struct ShownResults<'r> {
-    allowed: bool,
-    #[serde(skip_serializing_if = "Vec::is_empty")]
-    granting_policies: Vec<GrantingPolicy<'r>>,
-    #[serde(skip_serializing_if = "Option::is_none")]
-    rule: Option<&'r str>,
-    #[serde(skip_serializing_if = "Option::is_none")]
-    refusal: Option<&'r str>,
-}
-
-#[derive(Serialize)]
-struct GrantingPolicy<'r> {
-    name: &'r str,
-    namespace_id: &'r str,
-    #[serde(skip_serializing_if = "str::is_empty")]
-    namespace_path: &'r str,
-    r#type: &'static str,
-}
-
-fn policy_results<'r>(results: &'r PolicyResults, caller: &'r Caller) -> ShownResults<'r> {
-    let namespace_path = caller.namespace.as_str();
-    let namespace_id = if namespace_path.is_empty() { "root" } else { &caller.namespace_id };
-    let granting = results.granting.iter().filter(|_| results.allowed);
-    let granting =
-        granting.map(|name| GrantingPolicy { name, namespace_id, namespace_path, r#type: "acl" });
-    ShownResults {
-        allowed: results.allowed,
-        granting_policies: granting.collect(),
-        rule: results.rule.as_deref(),
-        refusal: results.refusal.as_deref(),
+fn policy_results(results: &PolicyResults, caller: &Caller, shown: &mut Object<'_>) {
+    let namespace_id = if caller.namespace.is_empty() { "root" } else { &caller.namespace_id };
+    shown.value("allowed", &results.allowed);
+    if results.allowed && !results.granting.is_empty() {
+        write_array(shown.member("granting_policies"), &results.granting, |line, name| {
+            Object::write(line, |policy| {
+                policy.text("name", name);
+                policy.text("namespace_id", namespace_id);
+                policy.text_unless_empty("namespace_path", &caller.namespace);
+                policy.text("type", "acl");
+            });
+        });
+    }
+    if let Some(rule) = &results.rule {
+        shown.text("rule", rule);
+    }
+    if let Some(refusal) = &results.refusal {
+        shown.text("refusal", refusal);
     }
 }
 
-#[derive(Serialize)]
-struct Namespace<'r> {
-    #[serde(skip_serializing_if = "Option::is_none")]
-    id: Option<&'r str>,
-    #[serde(skip_serializing_if = "Option::is_none")]
-    path: Option<&'r str>,
-}
-
 /// One that was not found has no id.
-fn namespace(asked: &Request) -> Namespace<'_> {
+fn namespace(asked: &Request, shown: &mut Object<'_>) {
     match (asked.namespace_id.as_str(), asked.namespace.as_str()) {
-        ("", "") => Namespace { id: Some("root"), path: None },
-        ("", path) => Namespace { id: None, path: Some(path) },
-        (id, path) => Namespace { id: Some(id), path: Some(path) },
+        ("", "") => shown.text("id", "root"),
+        (id, path) => {
+            shown.text_unless_empty("id", id);
+            shown.text("path", path);
+        }
     }
 }
 

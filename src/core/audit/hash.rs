@@ -5,11 +5,12 @@ use std::fmt;
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
-use serde::{Serialize, Serializer};
 use serde_json::{Map, Value};
 use strongroom_base::crypto::HmacKey;
-use strongroom_base::text::push_hex;
+use strongroom_base::text::{extend_hex, push_hex};
+use strongroom_sdk::request::json::write_value;
 
+use super::object::{Object, write_array};
 use super::scalars::Scalars;
 
 /// Hashes with one device's salt.
@@ -34,15 +35,30 @@ impl Hasher {
         hash
     }
 
-    /// Hashes every string, and the numbers and booleans that `scalars` selects, except under the
-    /// keys in `clear`. Member names and nulls stay.
-    pub(super) fn hash_all<'d>(
-        &'d self,
-        data: &'d Map<String, Value>,
-        clear: &'d [String],
+    /// Appends the result of [`Self::hash`] as a JSON string.
+    pub(super) fn write_hash(&self, line: &mut Vec<u8>, text: &str) {
+        line.push(b'"');
+        line.extend_from_slice(PREFIX.as_bytes());
+        extend_hex(line, &self.key.sign(&[text.as_bytes()]));
+        line.push(b'"');
+    }
+
+    /// Appends an object in which every string is hashed, and the numbers and booleans that
+    /// `scalars` selects, except under the keys in `clear`. Member names and nulls stay.
+    pub(super) fn write_all(
+        &self,
+        line: &mut Vec<u8>,
+        data: &Map<String, Value>,
+        clear: &[String],
         scalars: Scalars,
-    ) -> Hashed<'d> {
-        Hashed { hasher: self, data, clear, scalars }
+    ) {
+        Object::write(line, |object| {
+            for (key, value) in data {
+                let (is_clear, scalars) = (clear.contains(key), scalars.of_member(key));
+                let member = Member { hasher: self, clear, is_clear, scalars };
+                member.write(object.escaped_member(key), value);
+            }
+        });
     }
 
     /// For what else a device derives of its salt.
@@ -51,48 +67,30 @@ impl Hasher {
     }
 }
 
-/// Of [`Hasher::hash_all`]: hashed as it is serialized.
-pub(super) struct Hashed<'d> {
+/// How the value of one member is hashed, or each of its items if it is an array.
+struct Member<'d> {
     hasher: &'d Hasher,
-    data: &'d Map<String, Value>,
     clear: &'d [String],
-    scalars: Scalars,
-}
-
-struct HashedValue<'d> {
-    within: &'d Hashed<'d>,
-    value: &'d Value,
-    /// As the member that it is or lies in is.
     is_clear: bool,
     scalars: Scalars,
 }
 
-impl Serialize for Hashed<'_> {
-    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
-        serializer.collect_map(self.data.iter().map(|(key, value)| {
-            let (is_clear, scalars) = (self.clear.contains(key), self.scalars.of_member(key));
-            (key, HashedValue { within: self, value, is_clear, scalars })
-        }))
-    }
-}
-
-impl Serialize for HashedValue<'_> {
-    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
-        match self.value {
-            Value::String(text) if self.is_clear => serializer.serialize_str(text),
-            Value::String(text) => serializer.serialize_str(&self.within.hasher.hash(text)),
-            Value::Array(items) => {
-                serializer.collect_seq(items.iter().map(|value| Self { value, ..*self }))
+impl Member<'_> {
+    fn write(&self, line: &mut Vec<u8>, value: &Value) {
+        let Self { hasher, clear, is_clear, scalars } = *self;
+        match value {
+            Value::Array(items) => write_array(line, items, |line, item| self.write(line, item)),
+            Value::Object(data) => hasher.write_all(line, data, clear, scalars),
+            Value::String(text) if !is_clear => hasher.write_hash(line, text),
+            Value::Number(number) if !is_clear && scalars.hashes_numbers() => {
+                hasher.write_hash(line, number.as_str());
             }
-            Value::Object(data) => {
-                Hashed { data, scalars: self.scalars, ..*self.within }.serialize(serializer)
+            Value::Bool(flag) if !is_clear && scalars.hashes_booleans() => {
+                hasher.write_hash(line, if *flag { "true" } else { "false" });
             }
-            Value::Number(number) if !self.is_clear && self.scalars.hashes_numbers() => {
-                serializer.serialize_str(&self.within.hasher.hash(number.as_str()))
+            Value::Null | Value::Bool(_) | Value::Number(_) | Value::String(_) => {
+                write_value(line, value);
             }
-            Value::Bool(flag) if !self.is_clear && self.scalars.hashes_booleans() => serializer
-                .serialize_str(&self.within.hasher.hash(if *flag { "true" } else { "false" })),
-            Value::Null | Value::Bool(_) | Value::Number(_) => self.value.serialize(serializer),
         }
     }
 }

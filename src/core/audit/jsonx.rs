@@ -2,15 +2,21 @@
 //! each member's name.
 
 use serde_json::{Map, Value};
+use strongroom_sdk::request::json::NUMBER_MEMBER;
+use strongroom_sdk::request::wire::{Malformed, parse};
 
-/// One document on one line, of the members of `entry`.
-pub(super) fn document(entry: &Value) -> String {
+/// Converts a JSON object to one document on one line.
+///
+/// # Errors
+/// Fails if `json` is not an object.
+pub(super) fn document(json: &str) -> Result<String, Malformed> {
+    // `serde_json` cannot parse a member of this name, and no name may keep a record from the log.
+    let disguised = format!("{NUMBER_MEMBER}_");
+    let object = parse(json.replace(NUMBER_MEMBER, &disguised).as_bytes())?;
     let mut text = String::from(BEGIN);
-    if let Value::Object(object) = entry {
-        members(&mut text, object);
-    }
+    members(&mut text, &object);
     text.push_str("</json:object>");
-    text
+    Ok(text.replace(&disguised, NUMBER_MEMBER))
 }
 
 fn members(text: &mut String, object: &Map<String, Value>) {
@@ -68,3 +74,6 @@ fn escape(text: &mut String, content: &str) {
 }
 
 const BEGIN: &str = "<json:object xmlns:json=\"http://www.ibm.com/xmlns/prod/2009/jsonx\">";
+
+#[cfg(test)]
+mod tests;

@@ -10,6 +10,7 @@ mod filter;
 mod hash;
 mod jsonx;
 pub mod log;
+mod object;
 mod options;
 mod own_files;
 mod scalars;

@@ -101,7 +101,8 @@ pub fn write_object(json: &mut Vec<u8>, members: &Params) {
     json.push(b'}');
 }
 
-fn write_value(json: &mut Vec<u8>, value: &Value) {
+/// Appends a value as JSON.
+pub fn write_value(json: &mut Vec<u8>, value: &Value) {
     match value {
         Value::Object(members) => write_object(json, members),
         Value::Array(values) => {
@@ -120,7 +121,8 @@ fn write_value(json: &mut Vec<u8>, value: &Value) {
     }
 }
 
-pub(super) fn write_text(json: &mut Vec<u8>, text: &str) {
+/// Appends a string as JSON.
+pub fn write_text(json: &mut Vec<u8>, text: &str) {
     if needs_escape(text) {
         return drop(serde_json::to_writer(json, text));
     }

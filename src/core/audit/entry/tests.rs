@@ -87,7 +87,7 @@ impl Case {
         self.try_entry(side).unwrap()
     }
 
-    fn try_entry(&self, side: Side<'_>) -> serde_json::Result<Value> {
+    fn try_entry(&self, side: Side<'_>) -> Result<Value, Malformed> {
         let hasher = hasher();
         let writing = Writing { hasher: &hasher, shape: &self.shape, headers: &self.headers };
         let record = Record {
@@ -101,8 +101,10 @@ impl Case {
             accesses: &[],
             side,
         };
-        let entry = writing.entry(&record, "2026-11-24T11:04:39.554Z");
-        let (line, tree) = (serde_json::to_string(&entry)?, json!(entry));
+        let mut line = Vec::new();
+        writing.write(&mut line, &record, "2026-11-24T11:04:39.554Z")?;
+        let line = String::from_utf8(line).unwrap();
+        let tree: Value = parse(line.as_bytes()).unwrap();
         // A member that is written twice would be in the tree once.
         assert_eq!(line, tree.to_string());
         Ok(tree)

@@ -9,6 +9,12 @@ fn hasher(byte: u8) -> Hasher {
     Hasher::of_stored(&STANDARD.encode([byte; SALT_BYTES])).unwrap()
 }
 
+fn hash_all(hasher: &Hasher, data: &Map<String, Value>, clear: &[String]) -> Value {
+    let mut line = Vec::new();
+    hasher.write_all(&mut line, data, clear, Scalars::Clear);
+    serde_json::from_slice(&line).unwrap()
+}
+
 /// Any JSON, whose strings begin with `s`, and names of members with `k`.
 fn any_json() -> impl Strategy<Value = Value> {
     let leaf = prop_oneof![
@@ -52,7 +58,7 @@ proptest! {
     fn no_string_leaves_unhashed_and_all_else_stays(value in any_json()) {
         let data = Map::from_iter([("data".to_owned(), value)]);
         let hasher = hasher(7);
-        let hashed = json!(hasher.hash_all(&data, &[], Scalars::Clear));
+        let hashed = hash_all(&hasher, &data, &[]);
         let mut left = Vec::new();
         strings(&hashed, &mut left);
         prop_assert!(left.iter().all(|text| text.starts_with("hmac-sha256:") && text.len() == 76));
@@ -76,8 +82,7 @@ fn a_salt_makes_other_hashes() {
 #[test]
 fn keys_that_are_left_clear_are_so_at_any_depth() {
     let data = json!({ "a": "1", "b": { "a": ["2", { "c": "3" }], "d": "4" } });
-    let hashed =
-        json!(hasher(1).hash_all(data.as_object().unwrap(), &["a".to_owned()], Scalars::Clear));
+    let hashed = hash_all(&hasher(1), data.as_object().unwrap(), &["a".to_owned()]);
     let h = |text: &str| hasher(1).hash(text);
     assert_eq!(hashed, json!({ "a": "1", "b": { "a": ["2", { "c": h("3") }], "d": h("4") } }));
 }
