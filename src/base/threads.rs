@@ -4,12 +4,14 @@
 
 mod background;
 mod collector;
+mod home;
 
 use std::io;
 use std::thread::JoinHandle;
 
 pub use background::Background;
 pub use collector::Collector;
+pub use home::Home;
 use tokio::runtime::Builder;
 
 use crate::allocator;

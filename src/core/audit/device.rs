@@ -1,6 +1,7 @@
 //! A running audit device: a bounded queue, and the only thread that touches its sink. A device
 //! that hangs delays only the requests that no other device records.
 
+mod bell;
 mod health;
 mod writer;
 
@@ -14,10 +15,12 @@ use strongroom_base::clock::{Clock, rfc3339_of_nanoseconds};
 use strongroom_base::log::BoxFuture;
 use strongroom_base::rng::Rng;
 use strongroom_base::telemetry::milliseconds;
+use strongroom_base::threads::Home;
 use strongroom_sdk::request::Error;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore, mpsc, oneshot};
 use tokio::time::{Instant, timeout};
 
+use self::bell::{Bell, Ring};
 use self::health::Condition;
 pub use self::health::{DeviceHealth, DeviceStatus};
 use self::writer::Writer;
@@ -34,10 +37,17 @@ pub(super) struct Device {
     hasher: Hasher,
     clock: Arc<dyn Clock>,
     headers: RwLock<Arc<Headers>>,
-    queue: mpsc::Sender<Job>,
-    room: Arc<Semaphore>,
+    queue: Arc<Queue>,
     counters: Arc<Counters>,
     head: Arc<Mutex<Option<Head>>>,
+}
+
+/// The way to a device's thread.
+struct Queue {
+    jobs: mpsc::Sender<Job>,
+    /// One permit for each byte.
+    room: Arc<Semaphore>,
+    bell: Arc<Bell>,
 }
 
 /// What a device's thread is told to do, in this order.
@@ -51,6 +61,7 @@ struct Item {
     side: &'static str,
     queued: Instant,
     done: oneshot::Sender<Result<(), Unwritable>>,
+    home: Home,
     _room: OwnedSemaphorePermit,
 }
 
@@ -103,7 +114,7 @@ impl Device {
         headers: Arc<Headers>,
         around: &Surroundings,
     ) -> std::io::Result<Self> {
-        let (queue, jobs) = mpsc::channel(QUEUE_RECORDS_MAX);
+        let ((jobs, queued), (bell, rung)) = (mpsc::channel(QUEUE_RECORDS_MAX), Bell::new());
         let counters = Arc::new(Counters::new(&name));
         let head = Arc::new(Mutex::new(None));
         let writer = Writer::new(
@@ -114,15 +125,15 @@ impl Device {
             counters.clone(),
             head.clone(),
         );
-        strongroom_base::threads::spawn(&format!("audit {name}"), move || writer.run(jobs))?;
+        let run = move || writer.run(queued, &rung);
+        strongroom_base::threads::spawn(&format!("audit {name}"), run)?;
         Ok(Self {
             name,
             options,
             hasher,
             clock: around.clock.clone(),
             headers: RwLock::new(headers),
-            queue,
-            room: Arc::new(Semaphore::new(QUEUE_BYTES_MAX)),
+            queue: Arc::new(Queue { jobs, room: Arc::new(Semaphore::new(QUEUE_BYTES_MAX)), bell }),
             counters,
             head,
         })
@@ -134,12 +145,13 @@ impl Device {
 
     /// Opens its file again, after all that came before.
     pub(super) fn reopen(&self) {
-        if self.queue.try_send(Job::Reopen).is_err() {
+        if self.queue.jobs.try_send(Job::Reopen).is_err() {
             tracing::error!(
                 device = self.name,
                 "failed to reopen the audit log: the device's queue is full"
             );
         }
+        drop(self.queue.bell.owe());
     }
 
     /// What to remember of its chain.
@@ -153,7 +165,7 @@ impl Device {
         DeviceHealth {
             written: requests + responses,
             failed: request_failures + response_failures,
-            queued: self.queue.max_capacity() - self.queue.capacity(),
+            queued: self.queue.jobs.max_capacity() - self.queue.jobs.capacity(),
             ..self.counters.condition.lock().health()
         }
     }
@@ -168,27 +180,22 @@ impl Device {
         record: &Record<'_>,
     ) -> impl Future<Output = Result<(), Unwritable>> + Send + use<> {
         let side = record.side.name();
-        let waiting = self.line(record).map(|line| self.place(line, side));
+        let placed = self.line(record).map(|line| self.queue.place(line, side));
         let counters = self.counters.clone();
-        let (queue, room) = (self.queue.clone(), self.room.clone());
         async move {
-            let waiting = waiting.inspect_err(|_| counters.failed(side))?;
+            let placed = placed.inspect_err(|_| counters.failed(side))?;
             let answer = async {
-                let done = match waiting {
-                    Placed::Waits(done) => done,
+                let Queued { ring, done } = match placed {
+                    Placed::Waits(queued) => queued,
                     // Whoever else takes the record ends this wait, and it is lost here.
-                    Placed::Full(line) => {
+                    Placed::Full(queue, line) => {
                         let lost = Lost { counters: &counters, side };
-                        let bytes = weight(&line);
-                        let permit = room.acquire_many_owned(bytes).await;
-                        let permit = permit.map_err(|_| Unwritable::Ended)?;
-                        let place = queue.reserve().await.map_err(|_| Unwritable::Ended)?;
-                        let (item, done) = item(line, side, permit);
-                        place.send(Job::Write(item));
+                        let queued = Box::pin(queue.wait_for_room(line, side)).await?;
                         std::mem::forget(lost);
-                        done
+                        queued
                     }
                 };
+                ring.after_others().await;
                 done.await.unwrap_or(Err(Unwritable::Ended))
             };
             match timeout(DEADLINE, answer).await {
@@ -198,20 +205,6 @@ impl Device {
                     Err(Unwritable::Hangs)
                 }
             }
-        }
-    }
-
-    fn place(&self, line: String, side: &'static str) -> Placed {
-        let Ok(permit) = self.room.clone().try_acquire_many_owned(weight(&line)) else {
-            return Placed::Full(line);
-        };
-        match self.queue.try_reserve() {
-            Ok(place) => {
-                let (item, done) = item(line, side, permit);
-                place.send(Job::Write(item));
-                Placed::Waits(done)
-            }
-            Err(_) => Placed::Full(line),
         }
     }
 
@@ -260,9 +253,44 @@ impl AuditDevice for Device {
     }
 }
 
+impl Queue {
+    fn place(self: &Arc<Self>, line: String, side: &'static str) -> Placed {
+        let room = self.room.clone().try_acquire_many_owned(weight(&line));
+        match (room, self.jobs.try_reserve()) {
+            (Ok(room), Ok(place)) => Placed::Waits(self.push(place, room, line, side)),
+            _ => Placed::Full(self.clone(), line),
+        }
+    }
+
+    async fn wait_for_room(&self, line: String, side: &'static str) -> Result<Queued, Unwritable> {
+        let room = self.room.clone().acquire_many_owned(weight(&line)).await;
+        let room = room.map_err(|_| Unwritable::Ended)?;
+        let place = self.jobs.reserve().await.map_err(|_| Unwritable::Ended)?;
+        Ok(self.push(place, room, line, side))
+    }
+
+    fn push(
+        &self,
+        place: mpsc::Permit<'_, Job>,
+        room: OwnedSemaphorePermit,
+        line: String,
+        side: &'static str,
+    ) -> Queued {
+        let ((sender, done), queued, home) = (oneshot::channel(), Instant::now(), Home::current());
+        place.send(Job::Write(Item { line, side, queued, done: sender, home, _room: room }));
+        Queued { ring: self.bell.owe(), done }
+    }
+}
+
 enum Placed {
-    Waits(oneshot::Receiver<Result<(), Unwritable>>),
-    Full(String),
+    Waits(Queued),
+    Full(Arc<Queue>, String),
+}
+
+/// A record in the queue. It is written even if this is dropped.
+struct Queued {
+    ring: Ring,
+    done: oneshot::Receiver<Result<(), Unwritable>>,
 }
 
 /// Counts a record as not taken, unless it is forgotten.
@@ -318,15 +346,6 @@ impl Counters {
             of(&self.response_failures),
         ]
     }
-}
-
-fn item(
-    line: String,
-    side: &'static str,
-    room: OwnedSemaphorePermit,
-) -> (Item, oneshot::Receiver<Result<(), Unwritable>>) {
-    let (done, answer) = oneshot::channel();
-    (Item { line, side, queued: Instant::now(), done, _room: room }, answer)
 }
 
 /// One that is longer than the whole queue waits until that is empty.

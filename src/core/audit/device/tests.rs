@@ -167,10 +167,9 @@ async fn a_connection_that_was_lost_is_made_anew() {
     let (first, _) = listener.accept().unwrap();
     drop(first);
     // Whether the loss shows at once depends on when its end is heard of.
-    let written = submit(&device, "2");
-    let (mut second, _) =
-        tokio::task::spawn_blocking(move || listener.accept().unwrap()).await.unwrap();
-    written.await.unwrap();
+    let accepted = tokio::task::spawn_blocking(move || listener.accept().unwrap());
+    submit(&device, "2").await.unwrap();
+    let (mut second, _) = accepted.await.unwrap();
     drop(device);
     let mut text = String::new();
     second.read_to_string(&mut text).unwrap();
@@ -224,6 +223,27 @@ async fn records_of_a_future_that_is_dropped_are_written_all_the_same() {
     drop(submit(&device, "dropped"));
     submit(&device, "awaited").await.unwrap();
     assert!(read(&path).contains("\"id\":\"dropped\""));
+}
+
+#[tokio::test]
+async fn each_of_many_concurrent_records_is_in_the_file_when_it_is_acknowledged() {
+    let folder = tempfile::tempdir().unwrap();
+    let path = folder.path().join("a.log");
+    let device = start("file", &[("file_path", path.to_str().unwrap())]);
+    let client = async |client: usize| {
+        for number in 0..5 {
+            // Together they exceed what is written at once.
+            let id = format!("{client}-{number}-{}", "x".repeat(client << 10));
+            submit(&device, &id).await.unwrap();
+            assert!(read(&path).contains(&format!("\"id\":\"{client}-{number}-")));
+            if client == 7 {
+                device.reopen();
+            }
+        }
+    };
+    futures_util::future::join_all([0, 1, 2, 3, 7, 600, 700].map(client)).await;
+    assert_eq!(device.counters().read(), [35, 0, 0, 0]);
+    assert!(verify(&[read(&path)]).is_whole());
 }
 
 #[tokio::test]

@@ -1,7 +1,7 @@
 //! The thread that chains and writes the records of one audit device.
 
 use std::io::ErrorKind;
-use std::sync::Arc;
+use std::sync::{Arc, mpsc};
 
 use parking_lot::Mutex;
 use strongroom_base::clock::rfc3339_of_nanoseconds;
@@ -56,39 +56,33 @@ impl Writer {
         }
     }
 
-    /// Until the device is gone and its queue is empty. What has come meanwhile is written at
-    /// once: the more wait, the less each costs.
-    pub(super) fn run(mut self, mut jobs: Receiver<Job>) {
-        let mut next = jobs.blocking_recv();
-        while let Some(job) = next.take() {
-            let Job::Write(first) = job else {
-                self.reopen();
-                next = jobs.blocking_recv();
-                continue;
-            };
-            let mut bytes = first.line.len();
-            let mut batch = vec![first];
-            while bytes < BATCH_BYTES_MAX {
-                match jobs.try_recv() {
-                    Ok(Job::Write(item)) => {
-                        bytes = bytes.saturating_add(item.line.len());
-                        batch.push(item);
-                    }
-                    Ok(reopen @ Job::Reopen) => {
-                        next = Some(reopen);
-                        break;
-                    }
-                    Err(_) => break,
+    /// Runs until the device is gone and its queue is empty. All that waits when the bell rings is
+    /// written together.
+    pub(super) fn run(mut self, mut jobs: Receiver<Job>, rung: &mpsc::Receiver<()>) {
+        while rung.recv().is_ok() {
+            let (mut batch, mut bytes) = (Vec::new(), 0_usize);
+            while let Ok(job) = jobs.try_recv() {
+                let reopens = matches!(job, Job::Reopen);
+                if let Job::Write(item) = job {
+                    bytes = bytes.saturating_add(item.line.len());
+                    batch.push(item);
+                }
+                if reopens || bytes >= BATCH_BYTES_MAX {
+                    self.batch(std::mem::take(&mut batch));
+                    bytes = 0;
+                }
+                if reopens {
+                    self.reopen();
                 }
             }
             self.batch(batch);
-            if next.is_none() {
-                next = jobs.blocking_recv();
-            }
         }
     }
 
     fn batch(&mut self, mut batch: Vec<Item>) {
+        if batch.is_empty() {
+            return;
+        }
         self.counters.condition.lock().begin_write();
         // A connection that was lost is made anew, once.
         let tries =
@@ -98,18 +92,10 @@ impl Writer {
             match self.write(&batch) {
                 Ok(()) => {
                     self.went_well();
-                    for item in batch {
-                        self.counters.wrote(&item);
-                        // Whoever asked may have gone.
-                        drop(item.done.send(Ok(())));
-                    }
-                    return;
+                    return self.acknowledge(batch);
                 }
                 Err((accepted, error)) => {
-                    for item in batch.drain(..accepted.min(batch.len())) {
-                        self.counters.wrote(&item);
-                        drop(item.done.send(Ok(())));
-                    }
+                    self.acknowledge(batch.drain(..accepted.min(batch.len())).collect());
                     failure = error;
                     // A new connection to whoever does not read would only have more room.
                     if matches!(failure, Unwritable::Stuck(_)) {
@@ -123,6 +109,14 @@ impl Writer {
             self.counters.failed(item.side);
             drop(item.done.send(Err(failure.clone())));
         }
+    }
+
+    /// Tells the requests that their records are written.
+    fn acknowledge(&self, written: Vec<Item>) {
+        written.iter().for_each(|item| self.counters.wrote(item));
+        let Some(home) = written.first().map(|item| item.home.clone()) else { return };
+        // Whoever asked may have gone.
+        home.wake_all(written, |item| drop(item.done.send(Ok(()))));
     }
 
     /// # Errors
