@@ -1,12 +1,13 @@
 //! The node's cache of parsed records and directory listings.
 
 use std::any::Any;
-use std::hash::RandomState;
+use std::hash::{Hash, RandomState};
 use std::num::NonZeroUsize;
 use std::sync::Arc;
+use std::sync::atomic::{AtomicUsize, Ordering};
 
 use lru::LruCache;
-use parking_lot::{Mutex, MutexGuard};
+use parking_lot::{Mutex, MutexGuard, RwLock};
 use strongroom_base::record::Revision;
 
 use super::Listing;
@@ -23,28 +24,37 @@ use crate::memo::MemoCaches;
 /// Beyond a few megabytes, a record is admitted only on its second miss, and [`Self::sweep`] evicts
 /// unused ones. So a client that reads every secret once neither fills memory nor evicts tokens and
 /// policies.
-#[derive(Default)]
-pub struct RecordCache(Mutex<Records>);
+///
+/// A request reads about ten records, so they are divided among shards with a lock each. The limits
+/// apply to all shards together, and an insertion evicts from its own.
+pub struct RecordCache {
+    /// The generation rises each time the cache is cleared, so that older transactions cannot insert
+    /// into it. The memo caches are replaced then, so that values from those transactions end with
+    /// them.
+    current: RwLock<(u64, Arc<MemoCaches>)>,
+    shards: Box<[Mutex<Records>]>,
+    /// The memory of the records in all shards.
+    parsed_bytes: AtomicUsize,
+    listings: Mutex<Listings>,
+}
 
 struct Records {
     by_key: LruCache<Key, Parsed, RandomState>,
-    /// The memory of all records in `by_key`.
-    parsed_bytes: usize,
     /// A counter that rises with each insertion and each sweep.
     tick: u64,
     /// The tick of the last sweep.
     swept: u64,
-    /// The number of sweeps so far. Listings age by sweeps, not by ticks.
-    sweeps: u64,
     doorkeeper: Doorkeeper,
+    generation: u64,
+}
+
+struct Listings {
     by_directory: LruCache<String, Listed, RandomState>,
     /// The memory of all listings.
     names_bytes: usize,
-    /// Rises each time the cache is cleared, so that older transactions cannot insert into it.
+    /// The number of sweeps so far.
+    sweeps: u64,
     generation: u64,
-    /// Replaced each time the cache is cleared, so that values from older transactions end with
-    /// them.
-    memo_caches: Arc<MemoCaches>,
 }
 
 struct Parsed {
@@ -58,7 +68,7 @@ struct Parsed {
 
 struct Listed {
     listing: Arc<Listing>,
-    /// [`Records::sweeps`] when it was last used.
+    /// [`Listings::sweeps`] when it was last used.
     asked: u64,
     /// The approximate size in memory, including the directory's name, which a client chooses.
     bytes: usize,
@@ -77,17 +87,38 @@ struct Doorkeeper {
 
 type Cached = Arc<dyn Any + Send + Sync>;
 
+impl Default for RecordCache {
+    fn default() -> Self {
+        Self::with_shards(SHARDS)
+    }
+}
+
 impl RecordCache {
+    /// Creates an empty cache. `count` must not be zero.
+    pub(super) fn with_shards(count: usize) -> Self {
+        Self {
+            current: RwLock::default(),
+            shards: (0..count).map(|_| Mutex::new(Records::new(0))).collect(),
+            parsed_bytes: AtomicUsize::new(0),
+            listings: Mutex::new(Listings::new(0)),
+        }
+    }
+
     /// Drops everything, including what running transactions would still insert.
     pub fn clear(&self) {
-        let mut records = self.lock();
-        *records = Records { generation: records.generation + 1, ..Records::default() };
+        let mut current = self.current.write();
+        let generation = current.0 + 1;
+        *current = (generation, Arc::default());
+        for records in &self.shards {
+            let old = std::mem::replace(&mut *records.lock(), Records::new(generation));
+            self.release(old.by_key.iter().map(|(_, parsed)| parsed.bytes).sum());
+        }
+        *self.listings.lock() = Listings::new(generation);
     }
 
     /// Returns the current generation, for [`Self::insert`], and its memo caches.
     pub(super) fn current(&self) -> (u64, Arc<MemoCaches>) {
-        let records = self.lock();
-        (records.generation, records.memo_caches.clone())
+        self.current.read().clone()
     }
 
     pub(super) fn get<T: Send + Sync + 'static>(
@@ -96,7 +127,7 @@ impl RecordCache {
         revision: Revision,
     ) -> Option<Arc<T>> {
         let value = {
-            let mut records = self.lock();
+            let mut records = self.shard(key);
             let tick = records.tick;
             let parsed =
                 records.by_key.peek_mut(key).filter(|parsed| parsed.revision == revision)?;
@@ -122,20 +153,23 @@ impl RecordCache {
         value_bytes: usize,
     ) {
         let bytes = ENTRY_BYTES_MIN + key.path().len() + value_bytes;
-        let mut records = self.lock();
-        if records.generation != generation || !records.admits(&key) {
+        let mut records = self.shard(&key);
+        let has_room = self.parsed_bytes() < UNUSED_BYTES_MAX;
+        if records.generation != generation || !(has_room || records.admits(&key)) {
             return;
         }
-        records.parsed_bytes += bytes;
+        self.parsed_bytes.fetch_add(bytes, Ordering::Relaxed);
         records.tick += 1;
         let promoted = records.tick;
         let replaced = records.by_key.put(key, Parsed { revision, value, promoted, bytes });
-        records.parsed_bytes -= replaced.map_or(0, |parsed| parsed.bytes);
-        while records.parsed_bytes > PARSED_BYTES_MAX
+        self.release(replaced.as_ref().map_or(0, |parsed| parsed.bytes));
+        while self.parsed_bytes() > PARSED_BYTES_MAX
             && let Some((_, oldest)) = records.by_key.pop_lru()
         {
-            records.parsed_bytes -= oldest.bytes;
+            self.release(oldest.bytes);
         }
+        // Free the replaced value after releasing the lock.
+        drop(records);
     }
 
     /// Evicts records and memoized values that were not used since the last sweep, and listings
@@ -144,25 +178,31 @@ impl RecordCache {
     pub fn sweep(&self) {
         self.current().1.sweep();
         // Free each entry without holding the lock.
-        std::iter::from_fn(|| self.lock().take_unused()).for_each(drop);
-        std::iter::from_fn(|| self.lock().take_unused_listing()).for_each(drop);
-        let mut records = self.lock();
-        records.sweeps += 1;
-        records.tick += 1;
-        records.swept = records.tick;
-        if records.parsed_bytes <= UNUSED_BYTES_MAX {
-            // The LRU cache shrinks its table only when its capacity changes.
-            let kept = NonZeroUsize::MIN.saturating_add(records.by_key.len());
-            records.by_key.resize(kept);
-            records.by_key.resize(NonZeroUsize::MAX);
+        std::iter::from_fn(|| self.listings.lock().take_unused()).for_each(drop);
+        self.listings.lock().sweeps += 1;
+        let is_small = || self.parsed_bytes() <= UNUSED_BYTES_MAX;
+        for records in &self.shards {
+            let unused = || if is_small() { None } else { records.lock().take_unused() };
+            std::iter::from_fn(unused).for_each(|(_, parsed)| self.release(parsed.bytes));
+        }
+        for records in &self.shards {
+            let mut records = records.lock();
+            records.tick += 1;
+            records.swept = records.tick;
+            if is_small() {
+                // The LRU cache shrinks its table only when its capacity changes.
+                let kept = NonZeroUsize::MIN.saturating_add(records.by_key.len());
+                records.by_key.resize(kept);
+                records.by_key.resize(NonZeroUsize::MAX);
+            }
         }
     }
 
     /// Returns the last listing that was cached under this name, whatever its revision.
     pub(super) fn listing(&self, directory: &str) -> Option<Arc<Listing>> {
-        let records = &mut *self.lock();
-        let listed = records.by_directory.get_mut(directory)?;
-        listed.asked = records.sweeps;
+        let listings = &mut *self.listings.lock();
+        let listed = listings.by_directory.get_mut(directory)?;
+        listed.asked = listings.sweeps;
         Some(listed.listing.clone())
     }
 
@@ -173,43 +213,61 @@ impl RecordCache {
         if bytes > NAMES_BYTES_MAX {
             return;
         }
-        let mut records = self.lock();
-        if records.generation != generation {
+        let mut listings = self.listings.lock();
+        if listings.generation != generation {
             return;
         }
-        records.names_bytes += bytes;
-        let listed = Listed { listing, asked: records.sweeps, bytes };
-        let replaced = records.by_directory.put(directory.to_owned(), listed);
-        records.names_bytes -= replaced.map_or(0, |listed| listed.bytes);
-        while records.names_bytes > NAMES_BYTES_MAX || records.by_directory.len() > DIRECTORIES_MAX
+        listings.names_bytes += bytes;
+        let listed = Listed { listing, asked: listings.sweeps, bytes };
+        let replaced = listings.by_directory.put(directory.to_owned(), listed);
+        listings.names_bytes -= replaced.map_or(0, |listed| listed.bytes);
+        while listings.names_bytes > NAMES_BYTES_MAX
+            || listings.by_directory.len() > DIRECTORIES_MAX
         {
-            let Some((_, oldest)) = records.by_directory.pop_lru() else { break };
-            records.names_bytes -= oldest.bytes;
+            let Some((_, oldest)) = listings.by_directory.pop_lru() else { break };
+            listings.names_bytes -= oldest.bytes;
         }
     }
 
-    fn lock(&self) -> MutexGuard<'_, Records> {
-        self.0.lock()
+    fn shard(&self, key: &Key) -> MutexGuard<'_, Records> {
+        // The doorkeeper chooses its set by the low bits.
+        let number = usize::try_from(key.hash_in_memory() >> 48).unwrap_or_default();
+        #[expect(clippy::indexing_slicing, reason = "a remainder is below the length")]
+        let records = &self.shards[number % self.shards.len()];
+        records.lock()
+    }
+
+    fn parsed_bytes(&self) -> usize {
+        self.parsed_bytes.load(Ordering::Relaxed)
+    }
+
+    fn release(&self, bytes: usize) {
+        self.parsed_bytes.fetch_sub(bytes, Ordering::Relaxed);
     }
 }
 
 impl Records {
+    fn new(generation: u64) -> Self {
+        let (by_key, doorkeeper) = (unbounded(), Doorkeeper::default());
+        Self { by_key, tick: 0, swept: 0, doorkeeper, generation }
+    }
+
     fn admits(&mut self, key: &Key) -> bool {
-        self.parsed_bytes < UNUSED_BYTES_MAX
-            || self.by_key.contains(key)
-            || self.doorkeeper.note(key)
+        self.by_key.contains(key) || self.doorkeeper.note(key)
     }
 
     fn take_unused(&mut self) -> Option<(Key, Parsed)> {
         let (_, oldest) = self.by_key.peek_lru()?;
-        if self.parsed_bytes <= UNUSED_BYTES_MAX || oldest.promoted >= self.swept {
-            return None;
-        }
-        self.parsed_bytes -= oldest.bytes;
-        self.by_key.pop_lru()
+        if oldest.promoted >= self.swept { None } else { self.by_key.pop_lru() }
+    }
+}
+
+impl Listings {
+    fn new(generation: u64) -> Self {
+        Self { by_directory: unbounded(), names_bytes: 0, sweeps: 0, generation }
     }
 
-    fn take_unused_listing(&mut self) -> Option<(String, Listed)> {
+    fn take_unused(&mut self) -> Option<(String, Listed)> {
         let (_, oldest) = self.by_directory.peek_lru()?;
         if self.names_bytes <= UNUSED_BYTES_MAX || self.sweeps < oldest.asked + LISTING_SWEEPS {
             return None;
@@ -240,24 +298,14 @@ impl Doorkeeper {
     }
 }
 
-impl Default for Records {
-    fn default() -> Self {
-        // The callers enforce the bounds, because a bounded `LruCache` allocates all its memory at
-        // once. Clients choose the names, so the hashes must be unpredictable.
-        Self {
-            by_key: LruCache::unbounded_with_hasher(RandomState::new()),
-            by_directory: LruCache::unbounded_with_hasher(RandomState::new()),
-            parsed_bytes: 0,
-            tick: 0,
-            swept: 0,
-            sweeps: 0,
-            doorkeeper: Doorkeeper::default(),
-            names_bytes: 0,
-            generation: 0,
-            memo_caches: Arc::default(),
-        }
-    }
+/// The callers enforce the bounds, because a bounded `LruCache` allocates all its memory at once.
+/// Clients choose the names, so the hashes must be unpredictable.
+fn unbounded<K: Eq + Hash, V>() -> LruCache<K, V, RandomState> {
+    LruCache::unbounded_with_hasher(RandomState::new())
 }
+
+/// With this many, the few records that every request reads seldom share a lock.
+const SHARDS: usize = 32;
 
 /// The limit for all records, which is about 80,000 tokens.
 const PARSED_BYTES_MAX: usize = 128 << 20;
@@ -265,8 +313,9 @@ const PARSED_BYTES_MAX: usize = 128 << 20;
 /// A sweep keeps this many bytes of records, and as many of listings, whether they are used or not.
 const UNUSED_BYTES_MAX: usize = 2 << 20;
 
-/// The doorkeeper has 16,384 slots. Of a million records that are read in turn, it admits hardly any.
-const DOORKEEPER_SETS: usize = 2048;
+/// The doorkeepers have 16,384 slots in all. Of a million records that are read in turn, they admit
+/// hardly any.
+const DOORKEEPER_SETS: usize = 2048 / SHARDS;
 
 const DOORKEEPER_WAYS: usize = 8;
 

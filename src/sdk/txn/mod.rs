@@ -198,7 +198,7 @@ impl Txn {
     /// Begins a transaction in which every read fails, for requests that a node answers by itself.
     pub fn without_storage(now: Timestamp) -> Self {
         let nobody = Leadership { term: 0, node: 0 };
-        Self::new(Box::new(NoStorage), Arc::default(), nobody, now)
+        Self::new(Box::new(NoStorage), Arc::new(RecordCache::with_shards(1)), nobody, now)
     }
 
     /// Returns the scope of the keys below a prefix that ends in a slash.

@@ -21,16 +21,39 @@ fn what_was_parsed_before_the_cache_was_dropped_is_not_kept() {
 
 #[test]
 fn full_cache_drops_what_was_asked_for_longest_ago() {
-    let cache = RecordCache::default();
+    let cache = RecordCache::with_shards(1);
     // Ten would fit but for their names. One that is replaced counts once.
     for number in (0..12).flat_map(|number| [number; 2]) {
         cache.insert(0, key(number), Revision(1), Arc::new(()), PARSED_BYTES_MAX / 10);
         assert!(cache.get::<()>(&key(0), Revision(1)).is_some());
     }
     let kept = |number| cache.get::<()>(&key(number), Revision(1)).is_some();
-    assert_eq!(cache.lock().by_key.len(), 9);
+    assert_eq!(cache.shard(&key(0)).by_key.len(), 9);
     assert_eq!([0, 1, 2, 3, 4].map(kept), [true, false, false, false, true]);
     assert!(kept(11));
+}
+
+#[test]
+fn the_limits_apply_to_all_shards_together() {
+    let cache = RecordCache::default();
+    let sizes = || {
+        let of_shard = |records: &Mutex<Records>| -> usize {
+            records.lock().by_key.iter().map(|(_, parsed)| parsed.bytes).sum()
+        };
+        let sum: usize = cache.shards.iter().map(of_shard).sum();
+        assert_eq!(sum, cache.parsed_bytes());
+        sum
+    };
+    for number in (0..1000).flat_map(|number| [number; 2]) {
+        cache.insert(0, key(number), Revision(1), Arc::new(()), PARSED_BYTES_MAX / 200);
+    }
+    assert!((PARSED_BYTES_MAX / 10 * 9..=PARSED_BYTES_MAX).contains(&sizes()));
+    cache.sweep();
+    cache.sweep();
+    assert!((1..=UNUSED_BYTES_MAX).contains(&sizes()));
+    cache.clear();
+    (0..1000).for_each(|number| cache.insert(0, key(number), Revision(1), Arc::new(()), 1));
+    assert_eq!(sizes(), 0);
 }
 
 /// Two are all that is kept unused.
@@ -41,7 +64,7 @@ fn offer_half(cache: &RecordCache, number: usize, revision: u64) {
 
 /// Without asking for them.
 fn held(cache: &RecordCache) -> Vec<usize> {
-    (0..100).filter(|number| cache.lock().by_key.contains(&key(*number))).collect()
+    (0..100).filter(|number| cache.shard(&key(*number)).by_key.contains(&key(*number))).collect()
 }
 
 #[test]
@@ -60,7 +83,7 @@ fn beyond_a_few_a_record_is_kept_once_it_is_missed_again() {
 
 #[test]
 fn a_sweep_drops_what_was_not_asked_for_since_the_last_but_for_a_few() {
-    let cache = RecordCache::default();
+    let cache = RecordCache::with_shards(1);
     let offer_all = || (0..12).for_each(|twice| offer_half(&cache, twice / 2, 1));
     offer_all();
     cache.sweep();
@@ -103,7 +126,7 @@ fn listings_are_kept_while_there_is_room() {
     for number in 0..=DIRECTORIES_MAX {
         keep(&number.to_string(), &short);
     }
-    assert_eq!((kept("0"), cache.lock().by_directory.len()), (None, DIRECTORIES_MAX));
+    assert_eq!((kept("0"), cache.listings.lock().by_directory.len()), (None, DIRECTORIES_MAX));
 }
 
 #[test]
@@ -113,7 +136,9 @@ fn listings_that_nobody_asks_for_go_after_some_sweeps_but_for_a_few() {
     let all = ["a", "b", "c", "d", "e"];
     let left_after = |sweeps| {
         (0..sweeps).for_each(|_| cache.sweep());
-        all.into_iter().filter(|name| cache.lock().by_directory.contains(*name)).collect::<String>()
+        all.into_iter()
+            .filter(|name| cache.listings.lock().by_directory.contains(*name))
+            .collect::<String>()
     };
     cache.sweep();
     all.iter().for_each(|name| cache.insert_listing(0, name, third.clone()));
@@ -129,7 +154,7 @@ fn long_names_of_empty_directories_count_against_the_bound() {
     for letter in ["a", "b", "c"] {
         cache.insert_listing(0, &letter.repeat(NAMES_BYTES_MAX / 3), Arc::new(Listing::empty()));
     }
-    assert_eq!(cache.lock().by_directory.len(), 2);
+    assert_eq!(cache.listings.lock().by_directory.len(), 2);
 }
 
 #[test]
