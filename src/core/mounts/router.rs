@@ -4,7 +4,7 @@ use std::borrow::Cow;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use parking_lot::Mutex;
+use parking_lot::RwLock;
 use strongroom_base::text::as_name;
 use strongroom_sdk::framework::{Backend, Found};
 use strongroom_sdk::mount::{BuiltIn, MountEntry, Table};
@@ -22,9 +22,9 @@ pub struct Router {
     /// `sys/`, which must answer before anything can be read.
     system: (Arc<MountEntry>, Arc<dyn Backend>),
     /// The mounts' names as of a revision of each table's directory.
-    paths: Mutex<Paths<'static>>,
+    paths: RwLock<Paths<'static>>,
     /// What is open, by where it is mounted.
-    opened: Mutex<BTreeMap<MountKey<'static>, Opened>>,
+    opened: RwLock<BTreeMap<MountKey<'static>, Opened>>,
 }
 
 /// A namespace's home, a table, and a mount's name in it. Borrowed for a look-up.
@@ -70,8 +70,8 @@ impl Router {
         Self {
             open,
             system: (Arc::new(system_entry), system),
-            paths: Mutex::default(),
-            opened: Mutex::default(),
+            paths: RwLock::default(),
+            opened: RwLock::default(),
         }
     }
 
@@ -86,16 +86,16 @@ impl Router {
 
     /// Forgets what mounts keep in memory: on seal, and when leadership ends.
     pub fn close_all(&self) {
-        self.lock_opened().clear();
-        self.paths.lock().clear();
+        self.opened.write().clear();
+        self.paths.write().clear();
     }
 
     /// Closes the mounts of all namespaces but those at these places. Nobody asks for a deleted one's tables
     /// again, so its connections to databases would stay.
     pub fn close_all_but(&self, places: &[String]) {
         let places: BTreeSet<&String> = places.iter().collect();
-        self.lock_opened().retain(|(home, _, _), _| places.contains(&place_of(home)));
-        self.lock_paths().retain(|(home, _), _| places.contains(&place_of(home)));
+        self.opened.write().retain(|(home, _, _), _| places.contains(&place_of(home)));
+        self.paths.write().retain(|(home, _), _| places.contains(&place_of(home)));
     }
 
     /// Who answers a path; the mount's record is noted in the transaction.
@@ -153,13 +153,13 @@ impl Router {
         table: Table,
     ) -> Result<Arc<Listing>, Error> {
         let revision = scope.directory_revision(table.directory())?;
-        let cached = Paths::get(&self.lock_paths(), &(home.into(), table)).cloned();
+        let cached = Paths::get(&self.paths.read(), &(home.into(), table)).cloned();
         if let Some(paths) = cached.filter(|paths| paths.revision() == revision) {
             return Ok(paths);
         }
         let paths = scope.peek_listing(table.directory())?;
         self.close_others(home, table, &paths);
-        let (key, mut all) = ((home.to_owned().into(), table), self.lock_paths());
+        let (key, mut all) = ((home.to_owned().into(), table), self.paths.write());
         if all.len() >= TABLES_MAX && !all.contains_key(&key) {
             self.make_room(&mut all);
         }
@@ -171,7 +171,7 @@ impl Router {
     fn close_others(&self, home: &str, table: Table, mounted: &Listing) {
         // Both are sorted by name.
         let mut mounted = mounted.lines().peekable();
-        self.lock_opened().retain(|(of, other, name), _| {
+        self.opened.write().retain(|(of, other, name), _| {
             if of != home || *other != table {
                 return true;
             }
@@ -186,7 +186,7 @@ impl Router {
         let victim = all.keys().map(|(home, _)| home).find(|home| *home != ROOT_HOME).cloned();
         let Some(victim) = victim else { return };
         all.retain(|(home, _), _| *home != victim);
-        self.lock_opened().retain(|(home, _, _), _| *home != victim);
+        self.opened.write().retain(|(home, _, _), _| *home != victim);
     }
 
     /// A mount by its entry, also one that is mounted no more.
@@ -198,14 +198,14 @@ impl Router {
         let name = as_name(entry.path.trim_end_matches('/'));
         let key: MountKey<'_> = (home.into(), entry.table, Cow::Borrowed(&name));
         let fits = |opened: &&Opened| opened.uuid == entry.uuid && opened.version == version;
-        if let Some(opened) = BTreeMap::get(&self.lock_opened(), &key).filter(fits) {
+        if let Some(opened) = BTreeMap::get(&self.opened.read(), &key).filter(fits) {
             return Ok(opened.mount.clone());
         }
         let mount = (self.open)(entry).ok_or_else(|| {
             Error::internal(format!("no engine is registered for the mount type {:?}", entry.kind))
         })?;
         let key = (home.to_owned().into(), entry.table, name.into_owned().into());
-        let mut opened = self.lock_opened();
+        let mut opened = self.opened.write();
         // Two may have opened it at once: one of them is kept.
         if let Some(opened) = opened.get(&key).filter(fits) {
             return Ok(opened.mount.clone());
@@ -213,14 +213,6 @@ impl Router {
         let uuid = entry.uuid.clone();
         opened.insert(key, Opened { uuid, version: version.to_owned(), mount: mount.clone() });
         Ok(mount)
-    }
-
-    fn lock_opened(&self) -> parking_lot::MutexGuard<'_, BTreeMap<MountKey<'static>, Opened>> {
-        self.opened.lock()
-    }
-
-    fn lock_paths(&self) -> parking_lot::MutexGuard<'_, Paths<'static>> {
-        self.paths.lock()
     }
 }
 

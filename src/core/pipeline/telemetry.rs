@@ -7,7 +7,7 @@ use std::sync::OnceLock;
 use std::time::Duration;
 
 use metrics::{Counter, Histogram, counter, histogram};
-use parking_lot::Mutex;
+use parking_lot::{Mutex, RwLock};
 use strongroom_base::telemetry::trace::Span;
 use strongroom_base::telemetry::{milliseconds, namespace_label, ttl_label};
 use strongroom_sdk::mount::{MountEntry, Table};
@@ -20,7 +20,7 @@ use super::state::AttemptState;
 #[derive(Default)]
 pub(super) struct Metrics {
     common: OnceLock<Common>,
-    routes: Mutex<BTreeMap<Route<'static>, Histogram>>,
+    routes: RwLock<BTreeMap<Route<'static>, Histogram>>,
     /// The mounts that have labels of their own, by accessor. They are the first that were used.
     mounts: Mutex<BTreeMap<String, MountSeries>>,
 }
@@ -164,10 +164,16 @@ impl Metrics {
         let namespace = attempt.namespace.as_ref().map_or("", |of| of.path.as_str());
         let key: Route<'_> =
             (attempt.operation, namespace.into(), mount.table, (&mount.path).into());
-        let mut routes = self.routes.lock();
+        let routes = self.routes.read();
         if let Some(route) = BTreeMap::get(&routes, &key) {
-            route.record(milliseconds(time));
-        } else if routes.len() < ROUTES_MAX {
+            return route.record(milliseconds(time));
+        }
+        if routes.len() >= ROUTES_MAX {
+            return;
+        }
+        drop(routes);
+        let mut routes = self.routes.write();
+        if routes.len() < ROUTES_MAX {
             let place = [namespace, &mount.api_path()].concat().replace('/', "-");
             let route = histogram!(format!("route.{}.{place}", attempt.operation.name()));
             route.record(milliseconds(time));

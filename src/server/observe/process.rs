@@ -23,7 +23,8 @@ pub struct NodeProcess {
     /// Without secrets.
     configuration: Mutex<Map<String, Value>>,
     closed: sys::ClosedEndpoints,
-    in_flight: InFlight,
+    /// Each request takes the next shard, so that concurrent ones seldom share a lock.
+    in_flight: [InFlight; 16],
     /// Requests so far.
     entered: AtomicU64,
     /// Asks whoever runs the node to do what SIGHUP does.
@@ -97,7 +98,10 @@ impl NodeProcess {
             path: request.path.clone(),
             operation: request.operation,
         };
-        let (number, requests) = (self.entered.fetch_add(1, Ordering::Relaxed), &self.in_flight);
+        let number = self.entered.fetch_add(1, Ordering::Relaxed);
+        let [first, ..] = &self.in_flight;
+        let shard = usize::try_from(number % self.in_flight.len() as u64).unwrap_or_default();
+        let requests = self.in_flight.get(shard).unwrap_or(first);
         requests.lock().insert(number, shown);
         AtWork { number, requests }
     }
@@ -132,8 +136,13 @@ impl sys::Process for NodeProcess {
     }
 
     fn in_flight(&self) -> Map<String, Value> {
-        let requests = self.in_flight.lock();
-        requests.values().map(|shown| (shown.id.clone(), shown.json())).collect()
+        let mut all = BTreeMap::new();
+        for requests in &self.in_flight {
+            for (number, shown) in requests.lock().iter() {
+                all.insert(*number, (shown.id.clone(), shown.json()));
+            }
+        }
+        all.into_values().collect()
     }
 
     fn configuration(&self) -> Map<String, Value> {
