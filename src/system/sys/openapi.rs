@@ -6,13 +6,17 @@ mod schema;
 
 use std::collections::BTreeMap;
 
+use bytes::Bytes;
 use document::Document;
 use schemars::JsonSchema;
-use serde::Deserialize;
+use serde::{Deserialize, Serialize};
+use strongroom_base::crypto::sha256;
+use strongroom_base::text::hex;
 use strongroom_sdk::framework::Registry;
 use strongroom_sdk::framework::{Call, Route, RouteFacts};
+use strongroom_sdk::memo::MemoCache;
 use strongroom_sdk::mount::{MountEntry, Table};
-use strongroom_sdk::request::{Error, Reply};
+use strongroom_sdk::request::{Body, Error, RawBody, Reply, json};
 
 use super::Node;
 use super::capabilities::caller_acl;
@@ -46,28 +50,71 @@ struct OpenApi {
 /// Whoever has no token sees no path: what is mounted is nobody's business.
 async fn openapi(call: &mut Call<'_, Node>, input: OpenApi) -> Result<Reply, Error> {
     let version = call.state.seal_status().await.map(|status| status.version);
-    let mut document = Document::new(version.unwrap_or_default(), input.generic_mount_paths);
+    let mut mounts = None;
     if call.caller.is_some() {
         let acl = caller_acl(call)?;
-        let mut tables = BTreeMap::new();
-        for table in [Table::Auth, Table::Secret] {
-            for entry in entries(call, table)? {
-                let path = entry.api_path();
-                let is_other = |mount: &String| mount.trim_matches('/') != path.trim_matches('/');
-                if input.mount.as_ref().is_some_and(is_other) || !acl.preflight(&path) {
-                    continue;
-                }
-                let key = (table, entry.kind.clone(), entry.options.get("version").cloned());
-                let facts = match tables.get(&key) {
-                    Some(facts) => facts,
-                    None => tables.entry(key).or_insert(routes_of(call.state.registry(), &entry)?),
-                };
-                document.add(&entry, facts);
-            }
-        }
+        let mut visible = entries(call, Table::Auth)?;
+        visible.extend(entries(call, Table::Secret)?);
+        visible.retain(|entry| {
+            let path = entry.api_path();
+            let is_asked = |mount: &String| mount.trim_matches('/') == path.trim_matches('/');
+            input.mount.as_ref().is_none_or(is_asked) && acl.preflight(&path)
+        });
+        mounts = Some(visible);
     }
-    Reply::bare(&document.finish(call.caller.is_some().then(|| call.state.registry())))
+    let contents = Contents {
+        version: version.unwrap_or_default(),
+        generic: input.generic_mount_paths,
+        mounts,
+    };
+    let cache: &DocumentCache = call.storage.memo_caches().of();
+    let key = contents.digest()?;
+    let bytes = if let Some(known) = cache.get(&key, |known| Some(known.clone())) {
+        known
+    } else {
+        let written = contents.write(call.state.registry())?;
+        cache.insert(key, written.clone(), written.len());
+        written
+    };
+    let body = Body::Raw(RawBody { content_type: "application/json".into(), bytes });
+    Ok(Reply { body, ..Reply::default() })
 }
+
+/// Everything that a document depends on, apart from the binary.
+#[derive(Serialize)]
+struct Contents {
+    version: String,
+    generic: bool,
+    /// The mounts to describe, or `None` for a caller without a token.
+    mounts: Option<Vec<MountEntry>>,
+}
+
+impl Contents {
+    fn digest(&self) -> Result<String, Error> {
+        Ok(hex(&sha256(&[&serde_json::to_vec(self).map_err(Error::internal)?])))
+    }
+
+    /// Returns the document as a line of JSON.
+    fn write(self, registry: &Registry) -> Result<Bytes, Error> {
+        let mut document = Document::new(self.version, self.generic);
+        let mut tables = BTreeMap::new();
+        for entry in self.mounts.iter().flatten() {
+            let key = (entry.table, &entry.kind, entry.options.get("version"));
+            let facts = match tables.get(&key) {
+                Some(facts) => facts,
+                None => tables.entry(key).or_insert(routes_of(registry, entry)?),
+            };
+            document.add(entry, facts);
+        }
+        let mut text = json::of_value(&document.finish(self.mounts.is_some().then_some(registry)));
+        text.push(b'\n');
+        text.shrink_to_fit();
+        Ok(text.into())
+    }
+}
+
+/// Recent documents, by the digest of their [`Contents`].
+type DocumentCache = MemoCache<Bytes, { 8 << 20 }>;
 
 /// The routes of a mount, also where it is not open.
 pub(super) fn routes_of(registry: &Registry, entry: &MountEntry) -> Result<Vec<RouteFacts>, Error> {

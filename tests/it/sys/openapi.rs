@@ -8,7 +8,7 @@ use crate::harness::Server;
 fn document(server: &Server, params: &Value, token: &str) -> Value {
     let path = "sys/internal/specs/openapi";
     match server.send(Operation::Read, path, params, token).unwrap().body {
-        Body::Bare(document) => document,
+        Body::Raw(raw) => serde_json::from_slice(&raw.bytes).unwrap(),
         other => panic!("{other:?}"),
     }
 }
@@ -116,4 +116,25 @@ fn one_mount_is_described_with_what_a_form_must_know() {
     let told = document(&server, &json!({"mount": "sys/"}), &server.root);
     assert_eq!(told["paths"]["/sys/config/cors"]["x-strongroom-writeReplaces"], true);
     assert_eq!(document(&server, &json!({}), "")["x-strongroom-mountTypes"]["secret"], json!([]));
+}
+
+#[test]
+fn a_document_follows_the_mounts_and_the_callers_policies() {
+    let server = Server::new();
+    let put_policy = |rules: &str| {
+        server.write("sys/policies/acl/p", &json!({ "policy": rules })).unwrap();
+    };
+    put_policy(r#"path "kv/*" { capabilities = ["read"] }"#);
+    let created = server.write("auth/token/create", &json!({ "policies": ["p"] })).unwrap();
+    let token = created.auth.unwrap().client_token;
+    let has =
+        |token: &str, path: &str| document(&server, &json!({}), token)["paths"].get(path).is_some();
+    assert!(!has(&token, "/kv/{path}"));
+    server.write("sys/mounts/kv", &json!({ "type": "kv" })).unwrap();
+    assert!(has(&token, "/kv/{path}"));
+    server.write("sys/mounts/kv/tune", &json!({ "options": { "version": "2" } })).unwrap();
+    assert!(has(&token, "/kv/data/{path}"));
+    put_policy(r#"path "other/*" { capabilities = ["read"] }"#);
+    assert!(has(&server.root, "/kv/data/{path}"));
+    assert!(!has(&token, "/kv/data/{path}"));
 }

@@ -44,7 +44,9 @@ impl Document {
     /// Returns the document. It names the types that can be mounted if a registry is given.
     pub(super) fn finish(self, registry: Option<&Registry>) -> Value {
         let types = |table| registry.map(|registry| registry.mountable(table)).unwrap_or_default();
-        json!({
+        let paths = self.paths.into_iter().map(|(path, item)| (path, Value::Object(item)));
+        let schemas = Map::from_iter([("schemas".into(), self.schemas.into_iter().collect())]);
+        let mut document = json!({
             "openapi": "3.0.2",
             "info": {
                 "title": "Strongroom API",
@@ -57,10 +59,15 @@ impl Document {
                 },
             },
             "servers": [{ "url": "/v1" }],
-            "paths": self.paths,
-            "components": { "schemas": self.schemas },
-            "x-strongroom-mountTypes": { "auth": types(Table::Auth), "secret": types(Table::Secret) },
-        })
+        });
+        // `json!` would copy these.
+        if let Value::Object(members) = &mut document {
+            members.insert("paths".into(), paths.collect());
+            members.insert("components".into(), schemas.into());
+            let types = json!({ "auth": types(Table::Auth), "secret": types(Table::Secret) });
+            members.insert("x-strongroom-mountTypes".into(), types);
+        }
+        document
     }
 
     fn item(&mut self, place: &RouteLocation, route: &RouteFacts) -> Map<String, Value> {
