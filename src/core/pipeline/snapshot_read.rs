@@ -145,7 +145,8 @@ async fn current_version(
     let mut target = target.clone();
     target.path = target.path.replacen(DATA, "metadata/", 1);
     let reads = Request { operation: Operation::Read, params: Params::new(), ..request.clone() };
-    match call_handler(pipeline, txn, &reads, state, &target).await {
+    let found = call_handler(pipeline, txn, &reads, state, &target).await;
+    match found.and_then(|found| with_data_read(found).map_err(Error::internal)) {
         Ok(Reply { body: Body::Data(mut found), .. }) => {
             Ok(found.remove("current_version").unwrap_or_else(|| json!(0)))
         }

@@ -95,6 +95,16 @@ impl Reply {
         }
     }
 
+    /// Like [`Self::of`], but it writes the JSON at once, which is much cheaper for large data. The
+    /// value must serialize to an object.
+    ///
+    /// # Errors
+    /// Fails if the value cannot be serialized.
+    pub fn written<T: Serialize>(value: &T) -> Result<Self, super::Error> {
+        let text = serde_json::to_vec(value).map_err(super::Error::internal)?;
+        Ok(Self { body: Body::Written(text.into()), ..Self::default() })
+    }
+
     /// Returns a reply that is the serialized value, without an envelope.
     ///
     /// # Errors

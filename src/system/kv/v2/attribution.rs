@@ -4,7 +4,6 @@
 use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
-use serde_json::{Value, json};
 use strongroom_sdk::txn::is_default;
 
 /// The authors of an imported secret's changes. The maps are by version number.
@@ -43,21 +42,5 @@ impl Attribution {
         self.last_updated_by = None;
         self.created_by.retain(|number, _| *number >= oldest_version);
         self.deleted_by.retain(|number, _| *number >= oldest_version);
-    }
-
-    /// Adds the authors to a response of `metadata/`.
-    pub(super) fn show(&self, metadata: &mut Value) {
-        if let (Some(author), Value::Object(fields)) = (&self.last_updated_by, &mut *metadata) {
-            fields.insert("last_updated_by".into(), json!(author));
-        }
-        for (name, authors) in [("created_by", &self.created_by), ("deleted_by", &self.deleted_by)]
-        {
-            for (number, author) in authors {
-                let version = metadata.pointer_mut(&format!("/versions/{number}"));
-                if let Some(Value::Object(fields)) = version {
-                    fields.insert(name.into(), json!(author));
-                }
-            }
-        }
     }
 }

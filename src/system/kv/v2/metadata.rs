@@ -31,7 +31,7 @@ pub(super) async fn read(call: &mut Call<'_>, input: MaybeRecycled) -> Result<Re
         return recycled::read(call, &path);
     }
     let secret = Secret::load(&mut call.storage, &path)?.ok_or(Error::NotFound)?;
-    Reply::of(&secret.metadata(&mut call.storage)?)
+    Reply::written(&secret.metadata(&mut call.storage)?)
 }
 
 #[derive(Deserialize, JsonSchema)]
@@ -163,11 +163,12 @@ pub(super) async fn list_detailed(
             && let Some(secret) = Secret::load(&mut call.storage, &path)?
         {
             audit_access(&mut call.storage, call.mount, (Operation::Read, Part::Metadata), &path);
-            info = secret.metadata(&mut call.storage)?;
+            info = json!(secret.metadata(&mut call.storage)?);
         }
         told.insert(name.to_owned(), info);
     }
-    Reply::of(&json!({ "key_info": told, "keys": names.iter().collect::<Value>() }))
+    let keys = names.iter().collect();
+    Ok(Reply::data(Map::from_iter([("key_info".into(), told.into()), ("keys".into(), keys)])))
 }
 
 impl WriteMetadata {

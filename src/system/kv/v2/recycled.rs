@@ -7,7 +7,7 @@
 use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
-use serde_json::Value;
+use serde_json::{Value, json};
 use strongroom_base::clock::Timestamp;
 use strongroom_base::secret::Secret as Hidden;
 use strongroom_sdk::expiry::Outcome;
@@ -65,7 +65,7 @@ pub(super) fn restore(call: &mut Call<'_>, path: &str) -> Result<Reply, Error> {
 /// What was deleted last at a path, with when, and until when it can be restored.
 pub(super) fn read(call: &mut Call<'_>, path: &str) -> Result<Reply, Error> {
     let (_, recycled) = newest(call, path)?.ok_or(Error::NotFound)?;
-    let Value::Object(mut shown) = recycled.secret.metadata(&mut call.storage)? else {
+    let Value::Object(mut shown) = json!(recycled.secret.metadata(&mut call.storage)?) else {
         return Err(Error::internal("the secret's metadata is not a JSON object"));
     };
     shown.insert("deleted_time".into(), recycled.deleted.rfc3339().into());

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
-use serde_json::{Map, Value, json};
+use serde_json::{Value, json};
 use strongroom_base::clock::{Dated, Epoch, Step, Timeline, Timestamp};
 use strongroom_base::record::LEVEL_OF_HISTORY_PAGES;
 use strongroom_base::rng::Rng;
@@ -16,7 +16,7 @@ use strongroom_sdk::request::{Error, Params, json};
 use strongroom_sdk::txn::{Scope, is_default};
 
 use super::super::{Change, UPGRADED, unversioned_key};
-use super::attribution::Attribution;
+use super::attribution::{Attribution, Author};
 use super::config::Config;
 use super::history::{History, PAGE_VERSIONS, newest_at};
 use super::rotation::Rotation;
@@ -88,6 +88,33 @@ pub(super) struct VersionMetadata<'s> {
     deletion_time: String,
     destroyed: bool,
     version: u64,
+}
+
+/// A secret as `metadata/` shows it.
+#[derive(Serialize)]
+pub(super) struct Metadata<'s> {
+    cas_required: bool,
+    created_time: String,
+    current_version: u64,
+    custom_metadata: Value,
+    delete_version_after: String,
+    max_versions: u64,
+    oldest_version: u64,
+    updated_time: String,
+    versions: BTreeMap<u64, ListedVersion<'s>>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    last_updated_by: Option<&'s Author>,
+}
+
+#[derive(Serialize)]
+struct ListedVersion<'s> {
+    created_time: String,
+    deletion_time: String,
+    destroyed: bool,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    created_by: Option<&'s Author>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    deleted_by: Option<&'s Author>,
 }
 
 impl Secret {
@@ -416,25 +443,30 @@ impl Secret {
     }
 
     /// Returns the settings and every version, as `metadata/` shows them.
-    pub(super) fn metadata(&self, mount: &mut Scope<'_>) -> Result<Value, Error> {
-        let versions: Map<String, Value> = self
-            .versions(mount)?
-            .iter()
-            .map(|(number, version)| (number.to_string(), version.shown()))
-            .collect();
-        let mut metadata = json!({
-            "cas_required": self.cas_required,
-            "created_time": self.created.rfc3339(),
-            "current_version": self.current_version,
-            "custom_metadata": self.custom_metadata_shown(),
-            "delete_version_after": super::config::duration_text(self.delete_version_after),
-            "max_versions": self.max_versions,
-            "oldest_version": self.oldest_version,
-            "updated_time": self.updated.rfc3339(),
-            "versions": versions,
-        });
-        self.attribution.show(&mut metadata);
-        Ok(metadata)
+    pub(super) fn metadata(&self, mount: &mut Scope<'_>) -> Result<Metadata<'_>, Error> {
+        let Attribution { last_updated_by, created_by, deleted_by } = &self.attribution;
+        let listed = |(number, version): (u64, Version)| {
+            let listed = ListedVersion {
+                created_time: version.created.rfc3339(),
+                deletion_time: version.deletion_shown(),
+                destroyed: version.destroyed,
+                created_by: created_by.get(&number),
+                deleted_by: deleted_by.get(&number),
+            };
+            (number, listed)
+        };
+        Ok(Metadata {
+            cas_required: self.cas_required,
+            created_time: self.created.rfc3339(),
+            current_version: self.current_version,
+            custom_metadata: self.custom_metadata_shown(),
+            delete_version_after: super::config::duration_text(self.delete_version_after),
+            max_versions: self.max_versions,
+            oldest_version: self.oldest_version,
+            updated_time: self.updated.rfc3339(),
+            versions: self.versions(mount)?.into_iter().map(listed).collect(),
+            last_updated_by: last_updated_by.as_ref(),
+        })
     }
 
     pub(super) fn custom_metadata_shown(&self) -> Value {
@@ -490,14 +522,6 @@ impl Version {
     /// Its data can be read.
     pub(super) fn is_live(self, now: Timestamp, timeline: &Timeline) -> bool {
         !self.destroyed && !self.is_deleted(now, timeline)
-    }
-
-    fn shown(&self) -> Value {
-        json!({
-            "created_time": self.created.rfc3339(),
-            "deletion_time": self.deletion_shown(),
-            "destroyed": self.destroyed,
-        })
     }
 
     fn deletion_shown(&self) -> String {
