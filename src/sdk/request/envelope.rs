@@ -4,8 +4,8 @@
 use bytes::Bytes;
 use serde::Serialize;
 
-use super::json;
 use super::reply::{Auth, Body, Reply, WrapInfo};
+use super::{Params, json};
 
 /// Returns the reply in its envelope as JSON. A bare or raw body is omitted.
 pub fn envelope(reply: &Reply, request_id: &str) -> Vec<u8> {
@@ -23,6 +23,19 @@ pub fn envelope_around(reply: &Reply, request_id: &str) -> (Vec<u8>, Option<(usi
         }
         data => (write(reply, request_id, data.as_ref()).0, None),
     }
+}
+
+/// Returns the members of `data` as JSON, each followed by a comma, to go before the envelope's own.
+/// It leaves out those that have the name of one of the envelope's.
+pub fn members_before_envelope(data: &Params) -> Vec<u8> {
+    let mut text = Vec::with_capacity(json::room_for_object(data));
+    for (name, value) in data.iter().filter(|(name, _)| !MEMBERS.contains(&name.as_str())) {
+        json::write_text(&mut text, name);
+        text.push(b':');
+        json::write_value(&mut text, value);
+        text.push(b',');
+    }
+    text
 }
 
 /// Returns the reply's data if it is already JSON.
@@ -143,6 +156,19 @@ impl<'t> Object<'t> {
         self.text.push(b'}');
     }
 }
+
+/// The names of the members that [`write`] writes.
+const MEMBERS: [&str; 9] = [
+    "request_id",
+    "lease_id",
+    "renewable",
+    "lease_duration",
+    "data",
+    "wrap_info",
+    "warnings",
+    "auth",
+    "mount_type",
+];
 
 const NULL: Option<bool> = None;
 

@@ -21,7 +21,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 pub use abridge::abridge;
-pub use envelope::{envelope, envelope_around};
+pub use envelope::{envelope, envelope_around, members_before_envelope};
 pub use error::Error;
 pub use external::{ExternalCall, LookupResult, LookupResults};
 pub use fields::{RouteFields, Untyped};

@@ -148,7 +148,10 @@ fn reply(reply: Reply, asked: &RequestContext) -> Encoded {
 fn begins_with_a_key(reply: &Reply) -> bool {
     match &reply.body {
         Body::Keys(keys) => !keys.is_empty(),
-        Body::Written(data) => data.starts_with(br#"{"keys":[""#),
+        // `key_info` describes only listed keys.
+        Body::Written(data) => {
+            data.starts_with(br#"{"keys":[""#) || data.starts_with(br#"{"key_info":{""#)
+        }
         Body::Empty | Body::Data(_) | Body::Bare(_) | Body::Raw(_) => false,
     }
 }
@@ -179,13 +182,11 @@ fn envelope(reply: Reply, asked: &RequestContext, newline: Newline) -> Segmented
     if let Some((place, data)) = apart {
         return SegmentedBody::inserted(ended(text, newline), place, data);
     }
-    if copies_data(&asked.path)
-        && let (Body::Data(mut body), Ok(members)) = (reply.body, wire::parse::<Params>(&text))
+    if let Body::Data(data) = &reply.body
+        && copies_data(&asked.path)
     {
-        // Of a copied key with the same name only the envelope's value stays, in its own place.
-        body.retain(|name, _| !members.contains_key(name));
-        body.extend(members);
-        return to_bytes(&body, newline);
+        let copy = request::members_before_envelope(data);
+        return SegmentedBody::inserted(ended(text, newline), "{".len(), copy.into());
     }
     ended(text, newline).into()
 }

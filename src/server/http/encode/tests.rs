@@ -146,6 +146,11 @@ fn old_paths_show_their_data_at_the_top_too() {
         outcome(Ok(data(json!({ "data": 1, "x": 2 }))), &asked(Operation::Read, "sys/mounts"));
     assert!(text(&encoded).starts_with("{\"x\":2,\"request_id\":\"rid\",\"lease_id\""));
     assert!(text(&encoded).contains("\"data\":{\"data\":1,\"x\":2}"));
+    let envelope = text(&outcome(Ok(data(json!({}))), &asked(Operation::Read, "sys/mounts")));
+    let members = serde_json::from_str(&envelope).unwrap();
+    let encoded = outcome(Ok(data(members)), &asked(Operation::Read, "sys/mounts"));
+    let expected = envelope.replace("{}", envelope.trim_end());
+    assert_eq!(text(&encoded), expected, "no member of the envelope is repeated");
 }
 
 #[test]
