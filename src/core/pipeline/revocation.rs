@@ -91,6 +91,35 @@ impl Revoker {
         futures_util::stream::iter(ends).buffer_unordered(parallel_max).collect().await
     }
 
+    /// Revokes leases of one mount for a request, which must have a deadline.
+    pub(super) async fn revoke_awaited(
+        &self,
+        place: &str,
+        mount: &str,
+        ids: Vec<String>,
+    ) -> Vec<Result<Revocation, Error>> {
+        let ends = ids
+            .into_iter()
+            .map(|id| async move { self.revoke_despite_conflicts(place, mount, &id).await });
+        futures_util::stream::iter(ends).buffer_unordered(PARALLEL_OF_REQUEST).collect().await
+    }
+
+    /// Revocations may all write one record, as those of a CA's certificates do. One of them can
+    /// then lose all its attempts to the others, which is no reason to fail the request.
+    async fn revoke_despite_conflicts(
+        &self,
+        place: &str,
+        mount: &str,
+        id: &str,
+    ) -> Result<Revocation, Error> {
+        loop {
+            match self.revoke(place, mount, id).await {
+                Err(Error::Conflict) => tokio::task::yield_now().await,
+                outcome => return outcome,
+            }
+        }
+    }
+
     /// Revokes a lease that is marked for revocation. Only one revocation of a lease runs at a
     /// time, and the engine is called again if the result cannot be committed.
     ///
@@ -163,7 +192,7 @@ impl Revoker {
     }
 
     async fn await_lease(&self, place: &str, mount: &str, id: &str) -> Result<(), Error> {
-        match self.revoke(place, mount, id).await? {
+        match self.revoke_despite_conflicts(place, mount, id).await? {
             Revocation::Done => Ok(()),
             Revocation::Pending(error) => Err(Error::Failed(format!(
                 "failed to revoke lease {id:?}, which will be retried: {}",
@@ -208,7 +237,7 @@ impl Revoker {
                 let ids = page.names.iter().map(|file| of_name(file));
                 let ids =
                     ids.filter(|id| prefixes.iter().any(|prefix| id.starts_with(prefix))).collect();
-                for outcome in self.revoke_many(place, &mount, ids, PARALLEL_OF_REQUEST).await {
+                for outcome in self.revoke_awaited(place, &mount, ids).await {
                     match outcome? {
                         Revocation::Done => ended += 1,
                         Revocation::Pending(error) => {

@@ -173,7 +173,7 @@ async fn revoke_all(revoker: &Revoker, place: &str, mount: &str) -> Result<Revoc
                 page => page?,
             };
             let ids = page.names.iter().map(|file| of_name(file)).collect();
-            for outcome in revoker.revoke_many(place, mount, ids, PARALLEL_OF_REQUEST).await {
+            for outcome in revoker.revoke_awaited(place, mount, ids).await {
                 if let failed @ Revocation::Pending(_) = outcome? {
                     return Ok(failed);
                 }

@@ -37,6 +37,8 @@ pub(crate) enum Mode {
     Fails,
     /// It cannot be reached.
     IsAway,
+    /// Of forty attempts, all but the last lose to another transaction.
+    Conflicts,
     /// It is done, and the answer is an error all the same.
     FailsAfterwards,
     /// Until [`Backend::go_on`]; then it is done.
@@ -78,8 +80,11 @@ impl Backend {
         match mode {
             Mode::Fails => return Err(Error::Failed("the backend is down".into())),
             Mode::IsAway => return Err(Error::Unavailable("the backend is away".into())),
+            Mode::Conflicts if !self.reached().is_multiple_of(40) => return Err(Error::Conflict),
             Mode::Hangs => self.go_on.notified().await,
-            Mode::Works | Mode::FailsAfterwards | Mode::Panics => tokio::task::yield_now().await,
+            Mode::Works | Mode::Conflicts | Mode::FailsAfterwards | Mode::Panics => {
+                tokio::task::yield_now().await;
+            }
         }
         {
             let mut inner = self.inner.lock();

@@ -130,6 +130,17 @@ fn what_could_not_be_ended_can_be_tried_again_by_an_operator() {
 }
 
 #[test]
+fn a_request_outlasts_the_conflicts_of_its_revocations() {
+    let (server, backend, _) = server();
+    let ids = ["db/creds/a", "db/creds/b", "db/creds/c"].map(|path| issue(&server, path).id);
+    backend.set(Mode::Conflicts);
+    revoke(&server, &ids[0]).unwrap();
+    assert_eq!(backend.users(), ["b-2", "c-3"]);
+    server.write("sys/leases/revoke-prefix/db/creds/b", &json!({})).unwrap();
+    assert_eq!(backend.users(), ["c-3"]);
+}
+
+#[test]
 fn a_prefix_is_whole_segments_and_leaves_others() {
     let (server, backend, other) = server();
     for path in ["db/creds/a", "db/creds/ab", "db/made/a", "other/creds/a"] {
