@@ -442,7 +442,7 @@ fn leases_forwarding_and_certificates_are_told() {
 fn jsonx_says_the_same() {
     let entry = json!({ "a": "<&\">", "b": [1, true, null], "c": { "d": 1.50 } });
     assert_eq!(
-        crate::audit::jsonx::document(&entry),
+        crate::audit::jsonx::document(&entry.to_string()).unwrap(),
         "<json:object xmlns:json=\"http://www.ibm.com/xmlns/prod/2009/jsonx\">\
          <json:string name=\"a\">&lt;&amp;&#34;&gt;</json:string>\
          <json:array name=\"b\"><json:number>1</json:number><json:boolean>true</json:boolean>\
