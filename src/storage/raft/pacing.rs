@@ -48,8 +48,6 @@ impl Followers {
 struct Answering {
     /// On average, the last ones counting most.
     takes: Duration,
-    /// Its shortest recent time, which a busy node hardly lengthens. It falls at once and rises slowly.
-    round_trip: Duration,
     /// When the last message that it answered was sent.
     asked: Instant,
     rests: bool,
@@ -141,16 +139,6 @@ impl FollowerPacing {
         Some((quickest.iter().map(|(_, node)| *node).collect(), *takes))
     }
 
-    /// Returns the network's round trip to the nearest followers that form a quorum. It is zero if
-    /// the leader needs none, or too few have answered.
-    pub(super) fn quorum_round_trip(&self) -> Duration {
-        let followers = self.lock();
-        let all = followers.voters.values().flatten().map(|one| one.round_trip);
-        let forms_quorum =
-            |time: &Duration| all.clone().filter(|other| other <= time).count() >= followers.needed;
-        all.clone().filter(forms_quorum).min().unwrap_or_default()
-    }
-
     /// It has not answered for so long: it is the slowest, until its answers tell otherwise.
     pub(super) fn note_silence(&self, node: u64, waited: Duration) {
         if let Some(Some(known)) = self.lock().voters.get_mut(&node) {
@@ -161,9 +149,7 @@ impl FollowerPacing {
     pub(super) fn note_answer(&self, node: u64, asked: Instant, took: Duration) {
         if let Some(known) = self.lock().voters.get_mut(&node) {
             let takes = known.map_or(took, |known| (known.takes * 7 + took) / 8);
-            let round_trip =
-                known.map_or(took, |known| took.min(known.round_trip + known.round_trip / 64));
-            *known = Some(Answering { takes, round_trip, asked, rests: false });
+            *known = Some(Answering { takes, asked, rests: false });
         }
     }
 

@@ -101,9 +101,7 @@ impl Groups {
             };
             let mut answering = Box::pin(Arc::clone(&self.proposals).see_through(written, senders));
             // The quorum may be far away, or gone: then raft has to tell that to those who come meanwhile.
-            let round_trip = self.proposals.statuses.heartbeats.quorum_round_trip();
-            let gathering = if round_trip < FAR { GROUP_TIME_MAX } else { FAR_GROUP_TIME_MAX };
-            if timeout(gathering, &mut answering).await.is_err() {
+            if timeout(GROUP_TIME_MAX, &mut answering).await.is_err() {
                 self.proposals.runtime.spawn(answering);
             }
         }
@@ -130,9 +128,3 @@ async fn answer(mut written: impl Stream<Item = Told> + Unpin, senders: Vec<Send
 
 /// Longer than disks and a network nearby take.
 const GROUP_TIME_MAX: Duration = Duration::from_millis(10);
-
-/// From this round trip on, a group mostly waits for the network, and the next need not wait for it.
-const FAR: Duration = Duration::from_millis(2);
-
-/// The time between two groups while the quorum is far. It is the resolution of the timer.
-const FAR_GROUP_TIME_MAX: Duration = Duration::from_millis(1);

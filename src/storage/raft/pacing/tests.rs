@@ -27,22 +27,6 @@ fn the_quickest_are_as_many_as_a_quorum_needs_and_none_that_fell_silent() {
 }
 
 #[test]
-fn the_round_trip_to_a_quorum_ignores_stalls_and_follows_the_network() {
-    let now = Instant::now();
-    for (takes, expected) in [(vec![], 0), (vec![900, 100], 100), (vec![4, 1, 3, 2], 2)] {
-        assert_eq!(answered(&takes, now).quorum_round_trip().as_micros(), expected, "{takes:?}");
-    }
-    let pacing = answered(&[100], now);
-    let after = |answers: usize, took: u64| {
-        (0..answers).for_each(|_| pacing.note_answer(0, now, Duration::from_micros(took)));
-        pacing.quorum_round_trip().as_micros()
-    };
-    assert!(after(20, 30_000) < 200);
-    assert_eq!(after(400, 30_000), 30_000);
-    assert_eq!(after(1, 100), 100);
-}
-
-#[test]
 fn the_quickest_that_make_a_quorum_never_rest() {
     let now = Instant::now();
     for (takes, resting) in [
