@@ -148,10 +148,7 @@ fn reply(reply: Reply, asked: &RequestContext) -> Encoded {
 fn begins_with_a_key(reply: &Reply) -> bool {
     match &reply.body {
         Body::Keys(keys) => !keys.is_empty(),
-        // `key_info` describes only listed keys.
-        Body::Written(data) => {
-            data.starts_with(br#"{"keys":[""#) || data.starts_with(br#"{"key_info":{""#)
-        }
+        Body::Written(data) => data.starts_with(br#"{"keys":[""#),
         Body::Empty | Body::Data(_) | Body::Bare(_) | Body::Raw(_) => false,
     }
 }
