@@ -74,14 +74,14 @@ class AwsSecrets(AccountCase):
         page, folder, (_, key) = "secrets/aws.md", pathlib.Path(self.fresh()), self.user_with_key()
         (folder / "access-key").write_text(key["access_key"])
         (folder / "secret-key").write_text(key["secret_key"])
-        run_example(self.server, page, "Set-up", folder)
-        self.addCleanup(self.server.delete, "sys/mounts/aws")
+        server = self.start_dev()
+        run_example(server, page, "Set-up", folder)
         wait_for("the first key to be deleted", lambda: not self.works(key))
         for heading, replace in [
             ("Example", {"arn:aws:iam::aws:policy/AmazonS3ReadOnlyAccess": MANAGED}),
             ("Static roles", {"username=billing": f"username={self.new_user()}"}),
         ]:
-            rows = map(str.split, run_example(self.server, page, heading, folder, replace=replace).splitlines())
+            rows = map(str.split, run_example(server, page, heading, folder, replace=replace).splitlines())
             shown = dict(row for row in rows if len(row) == 2)
             self.assertTrue(self.works({name: shown[name] for name in key}), heading)
         self.assertEqual(len(self.users("reports")), 1)

@@ -265,6 +265,7 @@ class Clients(GcpCase):
     def test_hvac_configures_and_uses_the_engine(self):
         project, client = self.project, hvac.Client(self.server.address, self.server.token)
         client.sys.enable_secrets_engine("gcp")
+        self.addCleanup(self.server.delete, "sys/mounts/gcp")
         engine, email, scopes = client.secrets.gcp, project.app.email, [CLOUD_PLATFORM]
         engine.configure(project.key, ttl=600, max_ttl=1200)
         self.assertEqual(engine.read_config()["data"]["ttl"], 600)
