@@ -303,7 +303,9 @@ async fn check_answer(call: &mut Call<'_, Node>, input: Answer) -> Result<(), Er
 
 async fn answer(call: &mut Call<'_, Node>, input: Answer) -> Result<Reply, Error> {
     let authority = call.storage.get::<AuthorityKey>("cluster/authority")?;
-    let authority = authority.ok_or_else(|| Error::bad_request("this cluster has one node"))?;
+    // After a restore, the active node stores the key within seconds. The joining node retries.
+    let authority = authority
+        .ok_or_else(|| Error::Unavailable("the cluster CA is not ready yet: try again".into()))?;
     let (admitted, id, record) = call.state.admit(&input, Secret::new(authority.key)).await?;
     call.storage.put(&format!("cluster/node/{id}"), &record)?;
     Reply::of(&admitted)
