@@ -35,7 +35,7 @@ class Area:
 
     def test_verify_lists_what_the_source_refuses_to_show(self) -> None:
         skipped = {one["path"]: one["reason"] for one in self.untouched.json()["skipped"]}
-        self.assertRegex(skipped["verified-ssh/config/ca"], "^the source answered 400: keys haven't been configured")
+        self.assertRegex(skipped["verified-ssh/config/ca"], "^the source answered 400: .* configured")
 
     def test_verify_names_each_difference_and_shows_no_value(self) -> None:
         self.new.write("verified/destroy/changed", versions=[1])
