@@ -178,7 +178,7 @@ class Commands(migration.Migrated):
             keys.write_bytes(saved)
             ran = self.migrate("plan", keys=keys)
             self.assertEqual(ran.status, 0, ran)
-        wrong = base64.b64encode(bytes(32) + base64.b64decode(second)[32:]).decode()
+        wrong = base64.b64encode(b"\xff" * 32 + base64.b64decode(second)[32:]).decode()
         for lines, text in [([first, first], "needs 2"), ([first, second[:-4]], "line 2"), ([first, wrong], "wrong")]:
             keys.write_text("\n".join(lines))
             ran = self.migrate("convert", f"-out={self.out}", keys=keys)
