@@ -189,7 +189,9 @@ class Commands(migration.Migrated):
         """Returns the process, its terminal, and a function that reads the screen until it shows a text."""
         terminal, attached = pty.openpty()
         self.addCleanup(os.close, terminal)
-        command = [harness.STRONGROOM, "operator", "migrate", *arguments, f"-snapshot={self.snapshot}"]
+        # Tests that run as a background job inherit an ignored SIGINT.
+        command = ["env", "--default-signal=INT", harness.STRONGROOM, "operator", "migrate", *arguments]
+        command.append(f"-snapshot={self.snapshot}")
         streams = dict.fromkeys(("stdin", "stdout", "stderr"), attached)
         process = self.enterContext(subprocess.Popen(command, env=harness.clean_env(self.folder), **streams))
         self.addCleanup(process.kill)

@@ -64,6 +64,7 @@ class Administrator(MountsCase):
         self.save()
         self.assertEqual(self.stored(path), before | {"expiry_lead_time": 3600})
         self.go(f"/manage/{path}/status")
+        self.page.get_by_text("Off, zero or empty").click()
         self.see("Pending")
 
     def test_auth_methods_are_enabled_and_configured(self):
@@ -214,9 +215,9 @@ class Thoroughly(MountsCase):
         self.assertEqual(self.stored(path), {**before, "default_role": "ci"})
 
     def test_slowly_a_write_that_would_clear_a_secret_asks_first(self):
-        self.put("sys/auth/keep-kubernetes", {"type": "kubernetes"})
+        self.put("sys/auth/clear-kubernetes", {"type": "kubernetes"})
         self.sign_in()
-        path = "auth/keep-kubernetes/config"
+        path = "auth/clear-kubernetes/config"
         outside = {"kubernetes_host": "https://k.invalid", "disable_local_ca_jwt": True}
         self.put(path, {**outside, "token_reviewer_jwt": REVIEWER})
         self.go(f"/manage/{path}?edit=true")
