@@ -115,7 +115,7 @@ impl Writer {
     fn acknowledge(&self, written: Vec<Item>) {
         written.iter().for_each(|item| self.counters.wrote(item));
         let Some(home) = written.first().map(|item| item.home.clone()) else { return };
-        // Whoever asked may have gone.
+        // The request may have been cancelled.
         home.wake_all(written, |item| drop(item.done.send(Ok(()))));
     }
 
